@@ -68,6 +68,8 @@ export const targets: readonly Target[] = [
     tests: ['test/unit/content/stores/kubo/kubo-holds.test.ts'],
   },
   { file: 'src/content/move-copies.ts', tests: ['test/unit/content/move-copies.test.ts'] },
+  { file: 'src/backup/retention.ts', tests: ['test/unit/backup/retention.test.ts'] },
+  { file: 'src/backup/prune-plan.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
   { file: 'src/backup/prune.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
   {
     file: 'src/s3/uploads.ts',

@@ -2,11 +2,12 @@
  * The indexes of a generation in one SQLite file, so that memory does not grow with the backup. The
  * file is a cache: an entry counts only while the target lists its pack with the right size.
  */
-import { rmSync } from 'node:fs';
+
 import type { DatabaseSync } from 'node:sqlite';
+import { present } from '../base/assert.ts';
 import type { WalkKey } from '../content/formats/dag-walk.ts';
-import { createSemaphore } from '../system/semaphore.ts';
-import { isSqliteDamage, isSqliteMisfit, openDatabase, transactionsOf } from '../system/sqlite.ts';
+import { openDatabase, transactionsOf } from '../system/sqlite.ts';
+import { inLanes } from './lanes.ts';
 import type { Generation, PackId } from './layout.ts';
 import {
   type BlockKind,
@@ -18,13 +19,14 @@ import {
   soundAmong,
 } from './pack-index.ts';
 import { nullIfLost, type Repository } from './repository.ts';
+import type { Workspace } from './workspace.ts';
 
 const readsAtOnce = 4;
 
 const schema = `
-  PRAGMA busy_timeout = 60000;
-  PRAGMA journal_mode = WAL;
-  PRAGMA synchronous = NORMAL;
+  PRAGMA journal_mode = MEMORY;
+  PRAGMA synchronous = OFF;
+  PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA cache_size = -32768;
   CREATE TABLE IF NOT EXISTS packs (number INTEGER PRIMARY KEY, id TEXT UNIQUE, facts TEXT);
   CREATE TABLE IF NOT EXISTS blocks (
@@ -36,15 +38,17 @@ export interface Place extends IndexEntry {
 }
 
 export interface BlockIndex {
-  /** For temporary tables. */
-  readonly db: DatabaseSync;
+  readonly generation: Generation;
   factsOf(pack: PackId): PackFacts | undefined;
   /** The packs that are listed with their index and the right size, and not marked as damaged. */
   intact(): PackId[];
+  isIntact(pack: PackId): boolean;
+  /** The sizes of all blocks, as often as each was written. */
+  blockBytes(): number;
   /** Where the block was written, in intact packs first. */
   placesOf(key: WalkKey): Place[];
-  /** A place of the block that stands for everything below it too, or null. */
-  wholeAt(key: WalkKey): Place | null;
+  /** The places of the block that stand for everything below it too. */
+  wholePlacesOf(key: WalkKey): Place[];
   /** Notes a pack. It is intact if the generation has its files. */
   add(pack: PackId, index: PackIndex): void;
   /** Judges the packs again, after the generation's files have changed. */
@@ -55,25 +59,13 @@ export const blobOf = (key: WalkKey): Buffer => Buffer.from(key, 'latin1');
 export const keyOfBlob = (blob: unknown): WalkKey =>
   Buffer.from(blob as Uint8Array).toString('latin1');
 
-function removeCache(path: string): void {
-  for (const suffix of ['', '-wal', '-shm']) rmSync(path + suffix, { force: true });
-}
+/** A lost index may be back when the next command runs. */
+const forgetScanned = `
+  DELETE FROM blocks WHERE pack IN (SELECT number FROM packs WHERE facts ->> 'isScanned');
+  DELETE FROM packs WHERE facts ->> 'isScanned'`;
 
-function openCache(path: string, isSecondTry = false): DatabaseSync {
-  let db: DatabaseSync | undefined;
-  try {
-    db = openDatabase(path);
-    db.exec(schema);
-    return db;
-  } catch (thrown) {
-    db?.close();
-    if (isSecondTry || !isSqliteMisfit(thrown)) throw thrown;
-    removeCache(path);
-    return openCache(path, true);
-  }
-}
-
-function createBlockIndex(db: DatabaseSync, { files, paths }: Generation): BlockIndex {
+function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex {
+  const { files, faults, paths } = generation;
   const insertPack = db.prepare('INSERT OR IGNORE INTO packs (id, facts) VALUES (?, ?)');
   const selectPack = db.prepare('SELECT number FROM packs WHERE id = ?');
   // A pack may have a node twice: as partial, and later as whole.
@@ -94,15 +86,14 @@ function createBlockIndex(db: DatabaseSync, { files, paths }: Generation): Block
 
   const isIntact = (id: PackId, { bytes, isScanned }: PackFacts): boolean =>
     !isScanned &&
+    !faults.has(id) &&
     files.get(paths.pack(id)) === bytes &&
     files.has(paths.index(id)) &&
     !files.has(paths.mark(id));
 
   function placesOf(key: WalkKey): Place[] {
-    const places = selectBlock.all(blobOf(key)).flatMap((row): Place | [] => {
-      const pack = ids.get(Number(row.pack));
-      // Another command may have added the pack since.
-      if (pack === undefined) return [];
+    const places = selectBlock.all(blobOf(key)).map((row): Place => {
+      const pack = present(ids.get(Number(row.pack)), 'the pack of a block');
       const kind = Number(row.kind) as BlockKind;
       return { key, pack, offset: Number(row.offset), length: Number(row.length), kind };
     });
@@ -113,11 +104,13 @@ function createBlockIndex(db: DatabaseSync, { files, paths }: Generation): Block
     kind === blockKinds.leaf ? intact.has(pack) : kind === blockKinds.whole && sound.has(pack);
 
   return {
-    db,
+    generation,
+    isIntact: (pack) => intact.has(pack),
+    blockBytes: () => Number(db.prepare('SELECT total(length) AS sum FROM blocks').get()?.sum),
     factsOf: (pack) => facts.get(pack),
     intact: () => [...intact.keys()],
     placesOf,
-    wholeAt: (key) => placesOf(key).find(standsForAll) ?? null,
+    wholePlacesOf: (key) => placesOf(key).filter(standsForAll),
     add(pack, { entries, ...own }) {
       inTransaction(() => {
         insertPack.run(pack, JSON.stringify(own));
@@ -139,35 +132,34 @@ function createBlockIndex(db: DatabaseSync, { files, paths }: Generation): Block
   };
 }
 
-/** Runs `work` with the cache at `path`, after it has got the indexes that it lacks. */
-export async function withBlockIndex<T>(
+async function fetchLacking(repository: Repository, index: BlockIndex): Promise<void> {
+  const { generation } = index;
+  const lacking = generation.indexed.filter((pack) => index.factsOf(pack) === undefined);
+  await inLanes(lacking, readsAtOnce, async (pack) => {
+    const found = await readIndex(repository, generation, pack).catch(nullIfLost);
+    if (found !== null) index.add(pack, found);
+  });
+  index.judge();
+}
+
+/** Runs `work` with the generation's cache, after that has got the indexes that it lacks. */
+export function withBlockIndex<T>(
   repository: Repository,
   generation: Generation,
-  path: string,
+  workspace: Workspace,
   work: (index: BlockIndex) => Promise<T>,
 ): Promise<T> {
-  const db = openCache(path);
-  try {
-    const index = createBlockIndex(db, generation);
-    const reads = createSemaphore(readsAtOnce);
-    const failed = new AbortController();
-    async function fetch(pack: PackId): Promise<void> {
-      const found = await readIndex(repository, generation, pack).catch(nullIfLost);
-      if (found !== null) index.add(pack, found);
+  return workspace.withCache(repository, generation, async (path) => {
+    const db = openDatabase(path);
+    try {
+      db.exec(schema);
+      if (db.prepare("SELECT 1 FROM packs WHERE facts ->> 'isScanned'").get())
+        db.exec(forgetScanned);
+      const index = createBlockIndex(db, generation);
+      await fetchLacking(repository, index);
+      return await work(index);
+    } finally {
+      db.close();
     }
-    const lacking = generation.indexed.filter((pack) => index.factsOf(pack) === undefined);
-    await Promise.all(
-      lacking.map((pack) =>
-        reads.run(async () => (failed.signal.aborted ? undefined : fetch(pack))),
-      ),
-    ).finally(() => failed.abort());
-    index.judge();
-    return await work(index);
-  } catch (thrown) {
-    // The next command builds the cache anew.
-    if (isSqliteDamage(thrown)) removeCache(path);
-    throw thrown;
-  } finally {
-    db.close();
-  }
+  });
 }

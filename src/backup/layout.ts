@@ -12,16 +12,23 @@ export type SnapshotId = string;
 
 export const keyPath = 'key.age';
 
-/** The files of a snapshot, in the order in which they are written. */
-const snapshotParts = { catalog: 'backup', list: 'list', manifest: 'json' } as const;
+/** The files of a snapshot, in the order in which they are written. `spare` is a catalog too. */
+const snapshotParts = {
+  catalog: 'backup',
+  spare: 'spare',
+  list: 'list',
+  manifest: 'json',
+} as const;
 export type SnapshotPart = keyof typeof snapshotParts;
 
 export const pathsOf = (generation: number) => ({
   keyCopy: `g${generation}/${keyPath}`,
   pack: (id: PackId): string => `g${generation}/packs/${id}.car.age`,
   index: (id: PackId): string => `g${generation}/indexes/${id}.json.age`,
-  /** Says that the pack was found damaged. */
-  mark: (id: PackId): string => `g${generation}/damaged/${id}`,
+  /** Says that a pack with this id, or a snapshot's file with this name, was found damaged. */
+  mark: (name: string): string => `g${generation}/damaged/${name}`,
+  /** Asks the next run to begin a new generation. */
+  renewal: `g${generation}/renewal.json.age`,
   snapshot: (id: SnapshotId, part: SnapshotPart): string =>
     `g${generation}/snapshots/${id}.${snapshotParts[part]}.age`,
 });
@@ -40,9 +47,13 @@ export interface Generation {
   readonly paths: ReturnType<typeof pathsOf>;
   /** The size of each of its files. */
   readonly files: Map<string, number>;
+  /** Its files in an archive class. */
+  readonly archived: Set<string>;
+  /** The damage that this command has found, by the name of its mark. */
+  readonly faults: Map<string, string>;
   /** The packs that have an index. */
   readonly indexed: PackId[];
-  /** The snapshots that have a manifest, oldest first. */
+  /** The snapshots that have a manifest or a list, sorted by their ids. */
   readonly snapshots: SnapshotId[];
 }
 
@@ -50,6 +61,8 @@ export const emptyGeneration = (number: number): Generation => ({
   number,
   paths: pathsOf(number),
   files: new Map(),
+  archived: new Set(),
+  faults: new Map(),
   indexed: [],
   snapshots: [],
 });
@@ -57,19 +70,34 @@ export const emptyGeneration = (number: number): Generation => ({
 export const bytesOfGeneration = ({ files }: Generation): number =>
   [...files.values()].reduce((sum, bytes) => sum + bytes, 0);
 
+export const bytesOfGenerations = (generations: readonly Generation[]): number =>
+  generations.reduce((sum, one) => sum + bytesOfGeneration(one), 0);
+
+/** The one that takes the next snapshot. A later one is unfinished. */
+export const currentOf = (generations: readonly Generation[]): Generation | undefined =>
+  generations.findLast(({ snapshots }) => snapshots.length > 0);
+
+const ownStem = /^(key|renewal|(packs|indexes|snapshots|damaged)\/([0-9a-f]{32}|\d+T\d+Z-\w+))$/;
+const ownEnding = /((\.\w+)?\.age)?(\.[0-9a-f]{16}\.part)?$/;
+
+/** A linked disk may hold other files, which `prune` must leave. */
+const isOwn = (path: string): boolean => ownStem.test(path.replace(ownEnding, ''));
+
 /** Oldest first. */
 export async function listGenerations(target: Target): Promise<Generation[]> {
   const generations = new Map<number, Generation>();
-  for await (const { path, bytes } of target.list()) {
+  for await (const { path, bytes, isArchived } of target.list()) {
     const [, digits, below = ''] = /^g([1-9]\d{0,8})\/(.+)$/.exec(path) ?? [];
-    if (digits === undefined) continue;
+    if (digits === undefined || !isOwn(below)) continue;
     const generation = generations.get(Number(digits)) ?? emptyGeneration(Number(digits));
     generations.set(generation.number, generation);
     generation.files.set(path, bytes);
+    if (isArchived) generation.archived.add(path);
     const [, pack] = /^indexes\/([0-9a-f]{32})\.json\.age$/.exec(below) ?? [];
-    const [, snapshot] = /^snapshots\/([\w-]+)\.json\.age$/.exec(below) ?? [];
+    const [, snapshot] = /^snapshots\/([\w-]+)\.(?:json|list)\.age$/.exec(below) ?? [];
     if (pack !== undefined) generation.indexed.push(pack);
-    if (snapshot !== undefined) generation.snapshots.push(snapshot);
+    if (snapshot !== undefined && !generation.snapshots.includes(snapshot))
+      generation.snapshots.push(snapshot);
   }
   for (const { snapshots } of generations.values()) snapshots.sort();
   return [...generations.values()].sort((a, b) => a.number - b.number);

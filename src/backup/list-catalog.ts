@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import type { CidText } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { openCatalog } from '../catalog/catalog.ts';
-import { allNames, type NameRecord, policyOf } from '../catalog/names.ts';
+import { allNames, domainsOf, type NameRecord, policyOf } from '../catalog/names.ts';
 import { copiesDefault } from '../catalog/pin-request.ts';
 import { allPages, pageLimitMax } from '../catalog/query.ts';
 import { indexGet, indexList } from '../catalog/query-index.ts';
@@ -59,6 +59,12 @@ function listedName(db: DatabaseSync, record: NameRecord): ListedName {
     quotaBytes: settings.quotaBytes ?? null,
     hasCors: indexGet(db, corsRows.at(name)) !== null,
     public: settings.public,
+    site: {
+      listing: settings.listing,
+      domains: domainsOf(settings),
+      previousFilesMs: settings.previousFilesMs,
+      follows: settings.follow?.source ?? null,
+    },
     ipns: settings.ipns?.id ?? null,
     min,
     max,

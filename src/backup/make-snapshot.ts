@@ -3,27 +3,27 @@
  * blocks that the target lacks, and writes the snapshot. It only adds files, so a run that fails or
  * is killed harms no earlier snapshot, and the next one goes on from its packs.
  */
-import { randomInt } from 'node:crypto';
-import { createReadStream, createWriteStream, statSync } from 'node:fs';
+
+import { createReadStream, createWriteStream } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { AgentError } from '../base/error.ts';
 import { type BackupHold, endingOf, heldStatesMax } from '../wire/backup-hold.ts';
-import { encrypted } from './age.ts';
 import { type BlockIndex, withBlockIndex } from './block-index.ts';
-import { emptyGeneration, type Generation, keyPath, newSnapshotId } from './layout.ts';
+import { hasMarks } from './damage.ts';
+import { checkSample, type Healed, heal } from './heal.ts';
+import { type History, manifestOf, readHistory } from './history.ts';
+import { currentOf, emptyGeneration, type Generation, keyPath, newSnapshotId } from './layout.ts';
 import { type ListFacts, listCatalog } from './list-catalog.ts';
-import { checkPack, markDamaged } from './pack-check.ts';
 import { createPackWriter, type PackWriter } from './pack-writer.ts';
+import { giveUp } from './prune.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
-import { type Root, type SendDeps, sendDags } from './send-dags.ts';
-import { listEntriesOf, type Manifest } from './snapshots.ts';
+import { type Room, roomAfter } from './room.ts';
+import { type SendDeps, sendDags } from './send-dags.ts';
+import { sendFile } from './snapshot-files.ts';
+import { type ListedRoot, listEntriesOf, type Manifest, rootsOf } from './snapshots.ts';
 import type { Target } from './targets/api.ts';
 import type { Workspace } from './workspace.ts';
-
-/** A run reads back a part of one old pack for each so many, both chosen at random. */
-const packsPerSample = 50;
-const sampleBytes = 4 * 1024 * 1024;
 
 /** The cluster, as a run needs it. */
 export interface BackupSource extends Pick<SendDeps, 'readBlocks' | 'mayPass'> {
@@ -42,53 +42,32 @@ export interface RunOptions {
   readonly packBytes?: number;
 }
 
-export interface MadeSnapshot {
+export interface MadeSnapshot extends Healed {
   readonly manifest: Manifest;
   readonly generation: number;
   readonly sentBlocks: number;
-  /** What the sample has found. Those blocks were sent again, as far as the cluster has them. */
-  readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+  /** Whether the target has ever been found damaged, so that something may still be lost. */
+  readonly hasMarks: boolean;
+  readonly room: Room;
 }
 
-/** A generation that has no snapshot yet is continued, since its first run was interrupted. */
+/** An unfinished generation is continued only on request, since it may never fit. */
 function generationFor({ generations }: Repository, isNew: boolean): Generation {
   const newest = generations.at(-1) ?? emptyGeneration(1);
-  return isNew && newest.snapshots.length > 0 ? emptyGeneration(newest.number + 1) : newest;
+  if (!isNew) return currentOf(generations) ?? newest;
+  return newest.snapshots.length > 0 ? emptyGeneration(newest.number + 1) : newest;
 }
 
-async function checkSample(
-  repository: Repository,
-  generation: Generation,
-  index: BlockIndex,
-): Promise<string[]> {
-  const packs = index.intact();
-  const problems: string[] = [];
-  for (let left = Math.ceil(packs.length / packsPerSample); left > 0; left--) {
-    const [id = ''] = packs.splice(randomInt(packs.length), 1);
-    const problem = await checkPack(repository, generation, id, { sampleBytes });
-    if (problem === null) continue;
-    problems.push(problem);
-    await markDamaged(repository, generation, id);
-  }
-  if (problems.length > 0) index.judge();
-  return problems;
-}
+const rootsIn = (listFile: string): AsyncGenerator<ListedRoot> =>
+  rootsOf(listEntriesOf(createReadStream(listFile), listFile));
 
-async function* rootsIn(listFile: string): AsyncGenerator<Root> {
-  for await (const entry of listEntriesOf(createReadStream(listFile), listFile))
-    if (entry.type === 'pin') yield entry;
-}
-
-/** Resolves with the size of the file in the target. */
-async function sendFile(
-  { target, recipient }: Repository,
-  file: string,
-  path: string,
-): Promise<number> {
-  const sealed = `${file}.age`;
-  await pipeline(encrypted(recipient, createReadStream(file)), createWriteStream(sealed));
-  await target.put(path, () => createReadStream(sealed));
-  return statSync(sealed).size;
+async function excusedAmong(missing: ReadonlySet<string>, listFile: string): Promise<string[]> {
+  const excused: string[] = [];
+  if (missing.size === 0) return excused;
+  for await (const { cid, isExcusable } of rootsIn(listFile))
+    if (isExcusable && missing.has(cid)) excused.push(cid);
+  return excused;
 }
 
 const filesIn = ({ folder }: Workspace) => ({
@@ -112,7 +91,7 @@ async function takeCatalog(
 const lostMeanwhile = ({ shown }: Target, path: string): AgentError =>
   new AgentError(
     'unavailable',
-    `the target ${shown} lost ${path} during the run, so no backup was made; ` +
+    `the target ${shown} lost ${path} during the run, so the backup has failed; ` +
       'check that its disk is still mounted, and try again',
   );
 
@@ -134,60 +113,75 @@ async function checkFiles(
 }
 
 async function sendSnapshot(
-  repository: Repository,
+  history: History,
+  index: BlockIndex,
   source: BackupSource,
   taking: Promise<ListFacts>,
   options: RunOptions,
 ): Promise<MadeSnapshot> {
   const { workspace, only } = options;
-  const generation = generationFor(repository, options.isNewGeneration);
-  const { paths } = generation;
+  const { repository } = history;
+  const { target } = repository;
+  const { generation } = index;
+  const { paths, files } = generation;
   const { backupFile, listFile } = filesIn(workspace);
-  workspace.dropOtherCaches(repository, generation);
-  const cache = workspace.cacheOf(repository, generation);
-  return withBlockIndex(repository, generation, cache, async (index) => {
-    const problems = await checkSample(repository, generation, index);
-    const { header, ...facts } = await taking;
-    if (header.clusterId !== repository.clusterId)
-      throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
-    if (repository.generations.length === 0) await checkKey(repository);
-    if (!generation.files.has(paths.keyCopy))
-      await repository.target.put(paths.keyCopy, () => [repository.sealedKey]);
+  const warnings = await checkSample(repository, index);
+  const facts = await taking;
+  if (facts.header.clusterId !== repository.clusterId)
+    throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
+  if (repository.generations.length === 0) await checkKey(repository);
+  const healed = await heal(history, index);
+  if (!files.has(paths.keyCopy)) await target.put(paths.keyCopy, () => [repository.sealedKey]);
 
-    const writer = createPackWriter(repository, generation, index, options.packBytes);
-    const deps = { ...source, writer, onProgress: options.onBegin(facts.bytes, writer.sent) };
-    const pinsMissing = await sendDags(deps, rootsIn(listFile))
-      .then((missing) => writer.flush().then(() => missing))
-      .finally(writer.settled);
+  const writer = createPackWriter(repository, generation, index, options.packBytes);
+  const deps = { ...source, writer, onProgress: options.onBegin(facts.bytes, writer.sent) };
+  const pinsMissing = await sendDags(deps, rootsIn(listFile))
+    .then((missing) => writer.flush().then(() => missing))
+    .finally(writer.settled);
 
-    const id = newSnapshotId(header.createdAt);
-    const catalogBytes = await sendFile(repository, backupFile, paths.snapshot(id, 'catalog'));
-    const listBytes = await sendFile(repository, listFile, paths.snapshot(id, 'list'));
-    const manifest: Manifest = {
-      id,
-      createdAt: header.createdAt,
-      node: header.node.name,
-      only: only && [...only],
-      names: facts.names,
-      pins: facts.pins,
-      sentBytes: writer.sent.bytes + catalogBytes + listBytes,
-      linearizable: header.linearizable,
-      pinsMissing,
-      keysLeftOut: [...facts.keysLeftOut],
-      s3KeysLeftOut: facts.s3KeysLeftOut,
-      packs: index.intact(),
-    };
-    const packFiles = manifest.packs.flatMap((pack) => [paths.pack(pack), paths.index(pack)]);
-    const needed = new Map(packFiles.map((path) => [path, generation.files.get(path)]));
-    needed.set(paths.snapshot(id, 'catalog'), catalogBytes);
-    needed.set(paths.snapshot(id, 'list'), listBytes);
-    await checkFiles(repository, needed);
-    await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
-    const { target } = repository;
-    const key = (await readRaw(target, keyPath)) ?? (await readRaw(target, paths.keyCopy));
-    if (key === null) throw lostMeanwhile(target, keyPath);
-    return { manifest, generation: generation.number, sentBlocks: writer.sent.blocks, problems };
-  });
+  const id = newSnapshotId(facts.header.createdAt);
+  const catalogs = [paths.snapshot(id, 'catalog'), paths.snapshot(id, 'spare')];
+  const list = paths.snapshot(id, 'list');
+  const catalogBytes = await sendFile(repository, generation, backupFile, catalogs);
+  const listBytes = await sendFile(repository, generation, listFile, [list]);
+  const manifest: Manifest = {
+    ...manifestOf(id, facts, only),
+    sentBytes: writer.sent.bytes + catalogBytes + listBytes,
+    pinsMissing,
+    pinsExcused: await excusedAmong(new Set(pinsMissing), listFile),
+    packs: index.intact(),
+  };
+  const packFiles = manifest.packs.flatMap((pack) => [paths.pack(pack), paths.index(pack)]);
+  const needed = [...packFiles, ...catalogs, list];
+  await checkFiles(repository, new Map(needed.map((path) => [path, files.get(path)])));
+  await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
+  const key = (await readRaw(target, keyPath)) ?? (await readRaw(target, paths.keyCopy));
+  if (key === null) throw lostMeanwhile(target, keyPath);
+  return {
+    manifest,
+    generation: generation.number,
+    sentBlocks: writer.sent.blocks,
+    ...healed,
+    warnings,
+    hasMarks: repository.generations.some(hasMarks),
+    room: await roomAfter(history, { generation, manifest }),
+  };
+}
+
+/** A new generation that does not fit must leave its room to the small runs of the current one. */
+async function afterFailure(
+  repository: Repository,
+  generation: Generation,
+  thrown: unknown,
+): Promise<unknown> {
+  const current = currentOf(repository.generations);
+  if (!(thrown instanceof AgentError) || thrown.code !== 'disk-full' || !current) return thrown;
+  const isGivenUp =
+    generation !== current && (await giveUp(repository, generation.number).catch(() => false));
+  const advice = isGivenUp
+    ? `The new generation was deleted again, and backups go on in generation ${current.number}`
+    : "'backup prune' deletes old and unfinished generations";
+  return new AgentError('disk-full', `${thrown.message}. ${advice}`, { cause: thrown });
 }
 
 /** Takes the catalog while `open` waits for scrypt. */
@@ -199,7 +193,14 @@ export async function makeSnapshot(
   const taking = takeCatalog(source, options);
   const settled = Promise.allSettled([taking]);
   try {
-    return await sendSnapshot(await open(), source, taking, options);
+    const repository = await open();
+    const history = await readHistory(repository, options.workspace.folder);
+    const generation = generationFor(repository, options.isNewGeneration);
+    return await withBlockIndex(repository, generation, options.workspace, (index) =>
+      sendSnapshot(history, index, source, taking, options),
+    ).catch(async (thrown: unknown) => {
+      throw await afterFailure(repository, generation, thrown);
+    });
   } finally {
     await settled;
   }

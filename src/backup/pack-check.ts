@@ -1,4 +1,4 @@
-/** Reads a pack and its index back. A damaged one gets a mark, so that the next run replaces it. */
+/** Reads a pack and its index back. */
 import { randomInt } from 'node:crypto';
 import { plural } from '../base/words.ts';
 import type { Generation, PackId } from './layout.ts';
@@ -46,15 +46,4 @@ export async function checkPack(
     if (block === null || !(await accepts(entry, block))) lost += 1;
   if (lost > 0) problems.push(`${path} is damaged in ${lost} of ${plural(sample.length, 'block')}`);
   return problems.join('; ') || null;
-}
-
-export async function markDamaged(
-  { target }: Repository,
-  { files, paths }: Generation,
-  id: PackId,
-): Promise<void> {
-  if (files.has(paths.mark(id))) return;
-  const text = Buffer.from('damaged\n');
-  await target.put(paths.mark(id), () => [text]);
-  files.set(paths.mark(id), text.length);
 }

@@ -8,7 +8,7 @@ import type { WalkKey } from '../content/formats/dag-walk.ts';
 import type { Generation, PackId } from './layout.ts';
 import { type Repository, readEncryptedJson, writeJson } from './repository.ts';
 
-/** A `partial` node has links, and something below it was missing when it was written. */
+/** A `partial` node has links, and is a spare, or something below it was missing. */
 export const blockKinds = { leaf: 0, whole: 1, partial: 2 } as const;
 export type BlockKind = (typeof blockKinds)[keyof typeof blockKinds];
 
@@ -23,10 +23,12 @@ export interface IndexEntry {
 const packFactsSchema = z.object({
   /** The size of the pack's file. */
   bytes: z.int().min(0),
-  /** The other packs that have leaves of its whole nodes. */
+  /** The other packs that have leaves of its whole nodes, or their spares. */
   leavesIn: z.array(z.string()),
   /** The other packs that have whole nodes below its own. */
   nodesIn: z.array(z.string()),
+  /** Whether another pack has its nodes too. Release 0.5 wrote each once. */
+  hasSpares: z.boolean().optional(),
 });
 export interface PackFacts extends z.infer<typeof packFactsSchema> {
   /** Set if its index is lost, and these facts come from the pack itself. */
@@ -61,7 +63,7 @@ export async function readIndex(
   pack: PackId,
 ): Promise<PackIndex> {
   const ofPack = storedSchema.extend({ pack: z.literal(pack) });
-  const { bytes, leavesIn, nodesIn, blocks } = await readEncryptedJson(
+  const { bytes, leavesIn, nodesIn, hasSpares, blocks } = await readEncryptedJson(
     repository,
     paths.index(pack),
     ofPack,
@@ -72,7 +74,7 @@ export async function readIndex(
     length,
     kind,
   }));
-  return { bytes, leavesIn, nodesIn, entries };
+  return { bytes, leavesIn, nodesIn, hasSpares, entries };
 }
 
 /** The intact packs whose whole nodes still stand for their subtrees. */

@@ -1,11 +1,14 @@
 /**
  * Gathers blocks into packs, and writes each pack and then its index. One pack fills while two are
  * sent, and their buffers are used again. A pack is a CARv1 in an age file. Its nodes follow all of
- * its leaves, so that a restore can follow the links without reading the leaves.
+ * its leaves, so that a restore can follow the links without reading the leaves. A second pack
+ * has a spare of each node, so that a lost file cuts off no leaves in other files.
  */
+
 import { CID } from 'multiformats/cid';
 import { carHeader, sectionHead } from '../content/formats/car-file.ts';
-import type { WalkKey } from '../content/formats/dag-walk.ts';
+import { dagPbCode } from '../content/formats/cid-text.ts';
+import { cidOfWalkKey, type WalkKey } from '../content/formats/dag-walk.ts';
 import { blockBytesMax } from '../content/stores/block-source.ts';
 import { createEncryptor, type Encryptor } from './age.ts';
 import { type BlockIndex, blobOf, type Place } from './block-index.ts';
@@ -16,6 +19,7 @@ import type { Repository } from './repository.ts';
 export const packBytesDefault = 64 * 1024 * 1024;
 const packBlocksMax = 50_000;
 const sendingMax = 2;
+const emptyNodeBytesMax = 32;
 
 /** Some readers refuse a CAR without roots, so it names the empty identity CID. */
 export const packHeader = carHeader([CID.parse('bafkqaaa')]);
@@ -60,6 +64,14 @@ interface OpenPack {
 
 type Block = Omit<NewBlock, 'below'>;
 
+const bufferFor = (plainBytes: number): Buffer => Buffer.allocUnsafeSlow(plainBytes + 64 * 1024);
+
+/** An empty folder or file has no links, and counts among the nodes for its spare. */
+const isStructure = ({ key, bytes, kind }: Block): boolean =>
+  kind !== blockKinds.leaf ||
+  bytes.length === 0 ||
+  (bytes.length <= emptyNodeBytesMax && cidOfWalkKey(key).code === dagPbCode);
+
 function write(pack: OpenPack, { key, bytes, kind }: Block): void {
   const head = sectionHead(blobOf(key), bytes.length);
   pack.encryptor.write(head);
@@ -76,13 +88,12 @@ export function createPackWriter(
 ): PackWriter {
   const { paths, files } = generation;
   const unsent = new Map<WalkKey, WholePlace>();
-  const spares: Buffer[] = [];
+  const freeBuffers: Buffer[] = [];
   const sending: Promise<void>[] = [];
   const sent = { blocks: 0, bytes: 0 };
   let open: OpenPack | null = null;
 
-  async function begin(): Promise<OpenPack> {
-    const buffer = spares.pop() ?? Buffer.allocUnsafeSlow(packBytes + blockBytesMax + 64 * 1024);
+  async function begin(buffer: Buffer): Promise<OpenPack> {
     let filled = 0;
     const encryptor = await createEncryptor(repository.recipient, (sealed) => {
       buffer.set(sealed, filled);
@@ -103,21 +114,37 @@ export function createPackWriter(
     };
   }
 
-  async function send(pack: OpenPack): Promise<void> {
+  async function put(pack: OpenPack): Promise<void> {
     const { id, buffer, entries } = pack;
-    for (const node of pack.nodes.splice(0)) write(pack, node);
     pack.encryptor.end();
     const bytes = pack.sealedBytes();
     await repository.target.put(paths.pack(id), () => [buffer.subarray(0, bytes)]);
-    spares.push(buffer);
-    const listed = { bytes, leavesIn: [...pack.leavesIn], nodesIn: [...pack.nodesIn], entries };
+    const relied = { leavesIn: [...pack.leavesIn], nodesIn: [...pack.nodesIn] };
+    const listed = { bytes, ...relied, hasSpares: true, entries };
     const indexBytes = await writeIndex(repository, generation, id, listed);
     files.set(paths.pack(id), bytes).set(paths.index(id), indexBytes);
     index.add(id, listed);
-    for (const { key } of entries) unsent.delete(key);
-    sent.blocks += entries.length;
     sent.bytes += bytes + indexBytes;
   }
+
+  /** The pack relies on its spares, so the next run writes both again if they are lost. */
+  async function putSpares(pack: OpenPack): Promise<void> {
+    const spares = await begin(bufferFor(pack.plainBytes - pack.writtenBytes));
+    for (const node of pack.nodes) write(spares, { ...node, kind: blockKinds.partial });
+    await put(spares);
+    pack.leavesIn.add(spares.id);
+  }
+
+  async function send(pack: OpenPack): Promise<void> {
+    if (pack.nodes.length > 0) await putSpares(pack);
+    for (const node of pack.nodes.splice(0)) write(pack, node);
+    await put(pack);
+    freeBuffers.push(pack.buffer);
+    for (const { key } of pack.entries) unsent.delete(key);
+  }
+
+  const needsNoSpare = ({ pack, kind }: Place): boolean =>
+    kind === blockKinds.leaf || index.factsOf(pack)?.hasSpares === true;
 
   /** Sends the open pack, and waits until at most `leftMax` are being sent. */
   async function close(leftMax: number): Promise<void> {
@@ -132,15 +159,17 @@ export function createPackWriter(
   }
 
   async function add({ key, bytes, kind, below }: NewBlock): Promise<WholePlace> {
-    open ??= await begin();
+    open ??= await begin(freeBuffers.pop() ?? bufferFor(packBytes + blockBytesMax));
     const pack = open;
-    if (kind === blockKinds.leaf) write(pack, { key, bytes, kind });
+    if (!isStructure({ key, bytes, kind })) write(pack, { key, bytes, kind });
     // A view would keep the whole buffer of the response.
     else pack.nodes.push({ key, bytes: new Uint8Array(bytes), kind });
     pack.plainBytes += sectionHead(blobOf(key), bytes.length).length + bytes.length;
     for (const child of below)
       if (child.pack !== pack.id)
         (child.kind === blockKinds.leaf ? pack.leavesIn : pack.nodesIn).add(child.pack);
+    // A node that is written only for its spare is not new.
+    if (kind === blockKinds.leaf || index.wholePlacesOf(key).length === 0) sent.blocks += 1;
     const place = { pack: pack.id, kind };
     if (kind !== blockKinds.partial) unsent.set(key, place);
     if (pack.plainBytes >= packBytes || pack.entries.length + pack.nodes.length >= packBlocksMax)
@@ -149,7 +178,7 @@ export function createPackWriter(
   }
 
   return {
-    wholeAt: (key) => unsent.get(key) ?? index.wholeAt(key),
+    wholeAt: (key) => unsent.get(key) ?? index.wholePlacesOf(key).find(needsNoSpare) ?? null,
     add,
     flush: () => close(0),
     settled: () => Promise.allSettled(sending),

@@ -1,41 +1,76 @@
-/** Deletes the older generations, each as a whole, once the newest has been read back. */
+/** Deletes files of a target, in an order that leaves no snapshot without its blocks. */
 import { AgentError } from '../base/error.ts';
-import { bytesOfGeneration, type Generation } from './layout.ts';
+import { type Generation, listGenerations } from './layout.ts';
+import type { PrunePlan } from './prune-plan.ts';
 import type { Repository } from './repository.ts';
-import { type VerifyOptions, verifyGeneration } from './verify-target.ts';
+import { askForRenewal } from './room.ts';
+import { markNameOf, pathOf, type SnapshotPlace } from './snapshot-files.ts';
+import type { Removal, Target } from './targets/api.ts';
 
-export interface Pruned {
-  readonly generations: readonly number[];
-  readonly snapshots: number;
-  readonly bytes: number;
+/** A snapshot exists while it has a manifest or a list, and needs its catalog for that long. */
+const pathsOfSnapshot = (snapshot: SnapshotPlace): string[] =>
+  (['list', 'manifest', 'catalog', 'spare'] as const).flatMap((part) => [
+    pathOf(snapshot, part),
+    snapshot.generation.paths.mark(markNameOf(snapshot, part)),
+  ]);
+
+function pathsOfGeneration(generation: Generation): string[] {
+  const { files, paths, snapshots, indexed } = generation;
+  return [
+    ...snapshots.flatMap((id) => pathsOfSnapshot({ generation, manifest: { id } })),
+    ...indexed.map(paths.index),
+    ...[...files.keys()].filter((path) => path !== paths.keyCopy),
+    paths.keyCopy,
+  ];
 }
 
-/** The manifests go first, so that an interrupted run leaves no snapshot without its blocks. */
-async function removeGeneration(
-  { target }: Repository,
-  { files, paths, snapshots }: Generation,
-): Promise<void> {
-  const manifests = snapshots.map((id) => paths.snapshot(id, 'manifest'));
-  const others = [...files.keys()].filter((path) => path !== paths.keyCopy);
-  for (const path of new Set([...manifests, ...others, paths.keyCopy])) await target.remove(path);
+/** The sizes of the files that go, in their order. */
+export function filesToDelete({
+  snapshots,
+  generations,
+}: Pick<PrunePlan, 'snapshots' | 'generations'>): Map<string, number> {
+  const sized = ({ files }: Generation, paths: string[]): [string, number][] =>
+    paths.filter((path) => files.has(path)).map((path) => [path, Number(files.get(path))]);
+  return new Map([
+    ...snapshots.toReversed().flatMap((one) => sized(one.generation, pathsOfSnapshot(one))),
+    ...generations.flatMap((one) => sized(one, pathsOfGeneration(one))),
+  ]);
 }
 
-export async function prune(repository: Repository, options: VerifyOptions): Promise<Pruned> {
-  const older = repository.generations.slice(0, -1);
-  const newest = repository.generations.at(-1);
-  if (newest === undefined || older.length === 0)
-    return { generations: [], snapshots: 0, bytes: 0 };
-  const { isIntact, snapshots } = await verifyGeneration(repository, newest, options);
-  if (!isIntact || !snapshots.some(({ isFull }) => isFull)) {
-    const why = isIntact
-      ? 'has no complete snapshot of the whole cluster yet'
-      : "is damaged, as 'backup verify' shows";
-    throw new AgentError('conflict', `generation ${newest.number} ${why}; nothing was deleted`);
-  }
-  for (const generation of older) await removeGeneration(repository, generation);
-  return {
-    generations: older.map(({ number }) => number),
-    snapshots: older.reduce((sum, one) => sum + one.snapshots.length, 0),
-    bytes: older.reduce((sum, one) => sum + bytesOfGeneration(one), 0),
-  };
+async function removeAll(target: Target, files: Map<string, number>): Promise<Removal> {
+  let isOnlyHidden = false;
+  for (const path of files.keys())
+    if ((await target.remove(path)).isOnlyHidden) isOnlyHidden = true;
+  return { isOnlyHidden };
+}
+
+/** Deletes a generation, unless it has a snapshot by now. Resolves with whether it is gone. */
+export async function giveUp({ target }: Repository, number: number): Promise<boolean> {
+  const generations = (await listGenerations(target)).filter((one) => one.number === number);
+  if (generations.some(({ snapshots }) => snapshots.length > 0)) return false;
+  await removeAll(target, filesToDelete({ snapshots: [], generations }));
+  return true;
+}
+
+export async function prune(repository: Repository, plan: PrunePlan): Promise<Removal> {
+  const { target, generations } = repository;
+  const idsIn = (all: readonly Generation[]): string =>
+    all.flatMap(({ snapshots }) => snapshots).join();
+  // Reading back may take days, so a run may add a snapshot to a generation that stays.
+  const staying = generations.filter((one) => !plan.generations.includes(one));
+  const known = new Set(generations.flatMap(({ snapshots }) => snapshots));
+  const now = (await listGenerations(target)).map((one) =>
+    staying.some(({ number }) => number === one.number)
+      ? { ...one, snapshots: one.snapshots.filter((id) => known.has(id)) }
+      : one,
+  );
+  if (idsIn(now) !== idsIn(generations))
+    throw new AgentError(
+      'conflict',
+      `another command has changed ${target.shown}, so nothing was deleted; try again`,
+    );
+  const removal = await removeAll(target, filesToDelete(plan));
+  if (plan.renewal !== null)
+    await askForRenewal(repository, plan.renewal.generation, plan.renewal.bytes);
+  return removal;
 }

@@ -2,7 +2,9 @@
  * A target that is unlocked. `key.age` holds the age identity that all its other files are
  * encrypted for, sealed with the operator's passphrase. Each generation has a copy of that file.
  */
+
 import { isUtf8 } from 'node:buffer';
+import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
@@ -33,6 +35,10 @@ export interface Repository {
   /** As listed when it was opened, oldest first. */
   readonly generations: readonly Generation[];
 }
+
+/** The same under every path or address of the target. */
+export const idOfTarget = ({ recipient }: Repository): string =>
+  hash('sha256', recipient).slice(0, 32);
 
 /** Whether a file is missing or damaged, as opposed to a failure of the whole target. */
 export const isLoss = (thrown: unknown): thrown is AgentError =>
@@ -76,8 +82,12 @@ async function repositoryOf(
   return { target, generations, clusterId, identity, recipient, sealedKey };
 }
 
+/** What a desktop or a NAS puts into any folder. */
+const isLitter = (path: string): boolean =>
+  /(^|\/)(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini|@eaDir\/.*)$/.test(path);
+
 async function firstFileOf(target: Target): Promise<string | null> {
-  for await (const { path } of target.list()) if (!isDraft(path)) return path;
+  for await (const { path } of target.list()) if (!isDraft(path) && !isLitter(path)) return path;
   return null;
 }
 
@@ -89,8 +99,7 @@ export async function findRepository(
   const first = await firstFileOf(target);
   if (first === null) return null;
   const own = await readRaw(target, keyPath);
-  const isForeign = own === null && !/^g\d+\//.test(first);
-  const generations = isForeign ? [] : await listGenerations(target);
+  const generations = await listGenerations(target);
   const tried: Buffer[] = [];
   for (const path of [keyPath, ...generations.map(({ paths }) => paths.keyCopy)]) {
     const sealedKey = path === keyPath ? own : await readRaw(target, path);

@@ -8,8 +8,10 @@ import {
   type Secrets,
 } from '../operations/recovery/name-keys.ts';
 import { extractBackup } from '../store/backup-file.ts';
+import type { History } from './history.ts';
 import { nullIfLost, type Repository } from './repository.ts';
-import { fetchCatalog, type Manifest, type Snapshot, snapshotsIn } from './snapshots.ts';
+import { fetchCatalog } from './snapshot-files.ts';
+import type { Manifest, Snapshot } from './snapshots.ts';
 
 interface Opening {
   /** For a catalog, while it is read. */
@@ -34,7 +36,7 @@ const leavesOut = ({ keysLeftOut, s3KeysLeftOut }: Manifest, { name }: NeededSec
 
 /** Takes each secret that `own` needs from that snapshot, or else from the newest that has it. */
 export async function findSecrets(
-  repository: Repository,
+  { repository, snapshots }: History,
   own: Snapshot,
   needed: readonly NeededSecret[],
   opening: Opening,
@@ -52,13 +54,16 @@ export async function findSecrets(
       const entry = entryFor(secrets, one);
       if (entry !== null) found.set(...entry);
       // If an older snapshot did not need the secret, it was made later.
-      if (entry !== null || (manifest.id < own.manifest.id && manifest.only === null))
+      if (
+        entry !== null ||
+        (snapshots.indexOf(snapshot) > snapshots.indexOf(own) && manifest.only === null)
+      )
         left.delete(one);
     }
   }
 
   await search(own);
-  for await (const snapshot of snapshotsIn(repository, repository.generations, () => undefined)) {
+  for (const snapshot of snapshots) {
     if (left.size === 0) break;
     if (snapshot.manifest.id !== own.manifest.id) await search(snapshot);
   }

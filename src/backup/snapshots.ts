@@ -1,21 +1,20 @@
 /**
- * The three files of a snapshot. Its *catalog* is a backup file without blocks. Its *list* has the
- * names and pins as lines of JSON, for readers without a catalog. Its *manifest* is written last,
- * so a snapshot exists only when all of its files and packs do.
+ * The formats of a snapshot's files. Its *catalog* is a backup file without blocks, and is stored
+ * twice. Its *list* has the names and pins as lines of JSON, for readers without a catalog. Its
+ * *manifest* is written last. The list and the manifest can be made again from the catalog.
  */
-import { createWriteStream } from 'node:fs';
-import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { parseStoredJson } from '../system/stored-file.ts';
-import type { Generation, SnapshotId } from './layout.ts';
-import { isLoss, type Repository, readEncryptedFile, readEncryptedJson } from './repository.ts';
+import type { Generation } from './layout.ts';
 
 const texts = z.array(z.string());
 
-const manifestSchema = z.object({
+export const manifestSchema = z.object({
   id: z.string(),
   createdAt: z.string(),
   node: z.string(),
+  /** Where the cluster's log was. Release 0.5 has that only in the catalog, and no spare. */
+  position: z.object({ epochNumber: z.int(), index: z.int() }).optional(),
   /** The names that it is limited to, or null. */
   only: texts.nullable(),
   names: z.int(),
@@ -25,6 +24,8 @@ const manifestSchema = z.object({
   linearizable: z.boolean(),
   /** The pins of which no node had every block. */
   pinsMissing: texts,
+  /** Those of them without which it is complete; see `rootsOf`. */
+  pinsExcused: texts.default([]),
   /** The names whose IPNS keys it lacks. */
   keysLeftOut: texts,
   /** Whether it lacks the seed that the cluster's S3 keys need. */
@@ -47,6 +48,15 @@ const listedName = z.object({
   quotaBytes: z.int().nullable().default(null),
   hasCors: z.boolean().optional(),
   public: z.boolean(),
+  /** Release 0.5 has these only in the catalog. */
+  site: z
+    .object({
+      listing: z.boolean(),
+      domains: texts,
+      previousFilesMs: z.int(),
+      follows: z.string().nullable(),
+    })
+    .optional(),
   ipns: z.string().nullable(),
   ...policy,
 });
@@ -70,36 +80,20 @@ export interface Snapshot {
   readonly manifest: Manifest;
 }
 
+export function pinsLacking({ pinsMissing, pinsExcused }: Manifest): string[] {
+  const excused = new Set(pinsExcused);
+  return pinsMissing.filter((cid) => !excused.has(cid));
+}
+
 export function isComplete(manifest: Manifest): boolean {
-  const { pinsMissing, keysLeftOut, s3KeysLeftOut, linearizable } = manifest;
-  return linearizable && pinsMissing.length === 0 && keysLeftOut.length === 0 && !s3KeysLeftOut;
+  const { keysLeftOut, s3KeysLeftOut, linearizable } = manifest;
+  const hasKeys = keysLeftOut.length === 0 && !s3KeysLeftOut;
+  return linearizable && hasKeys && pinsLacking(manifest).length === 0;
 }
 
-/** Throws `not-found` or `damaged`. */
-async function readManifest(
-  repository: Repository,
-  { paths }: Generation,
-  id: SnapshotId,
-): Promise<Manifest> {
-  const schema = manifestSchema.extend({ id: z.literal(id) });
-  return readEncryptedJson(repository, paths.snapshot(id, 'manifest'), schema);
-}
-
-/** Newest first. `onLoss` is told of each manifest that can't be read. */
-export async function* snapshotsIn(
-  repository: Repository,
-  generations: readonly Generation[],
-  onLoss: (problem: string) => void,
-): AsyncGenerator<Snapshot> {
-  for (const generation of generations.toReversed())
-    for (const id of generation.snapshots.toReversed())
-      try {
-        yield { generation, manifest: await readManifest(repository, generation, id) };
-      } catch (thrown) {
-        if (!isLoss(thrown)) throw thrown;
-        onLoss(thrown.message);
-      }
-}
+/** Whether it was complete when it was made, and is limited to no names. */
+export const isFull = ({ manifest }: Snapshot): boolean =>
+  isComplete(manifest) && manifest.only === null;
 
 /** The entries of a list: first the names, then the pins. */
 export async function* listEntriesOf(
@@ -115,20 +109,33 @@ export async function* listEntriesOf(
   }
 }
 
-export function readList(
-  repository: Repository,
-  { generation, manifest }: Snapshot,
-): AsyncGenerator<Listed> {
-  const path = generation.paths.snapshot(manifest.id, 'list');
-  return listEntriesOf(readEncryptedFile(repository, path), path);
+export interface ListedRoot extends ListedPin {
+  /** The names whose current version it is. */
+  readonly currentOf: readonly string[];
+  /** A name that keeps it as a version. */
+  readonly versionOf: string | undefined;
+  /**
+   * The cluster may lack it for good: it never had a whole copy, or it is an earlier version, which
+   * `pin rm` can't remove. Such a pin must not hide a real failure by failing every night.
+   */
+  readonly isExcusable: boolean;
 }
 
-/** Writes the snapshot's catalog to a local file, which `restore` takes. */
-export function fetchCatalog(
-  repository: Repository,
-  { generation, manifest }: Snapshot,
-  file: string,
-): Promise<void> {
-  const path = generation.paths.snapshot(manifest.id, 'catalog');
-  return pipeline(readEncryptedFile(repository, path), createWriteStream(file, { mode: 0o600 }));
+export type RootSource = ListedPin | Pick<ListedName, 'type' | 'name' | 'cid' | 'versions'>;
+
+/** The pins of a list, each with what it is to the names. */
+export async function* rootsOf(list: AsyncIterable<RootSource>): AsyncGenerator<ListedRoot> {
+  const current = new Map<string, string[]>();
+  const versions = new Map<string, string>();
+  for await (const entry of list) {
+    const currentOf = current.get(entry.cid) ?? [];
+    if (entry.type === 'name') {
+      current.set(entry.cid, [...currentOf, entry.name]);
+      for (const cid of entry.versions) versions.set(cid, entry.name);
+      continue;
+    }
+    const versionOf = versions.get(entry.cid);
+    const isExcusable = entry.bytes === null || (versionOf !== undefined && currentOf.length === 0);
+    yield { ...entry, currentOf, versionOf, isExcusable };
+  }
 }

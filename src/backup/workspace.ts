@@ -1,22 +1,37 @@
 /**
  * The local files of a command: the cached indexes, and a work folder that goes when it ends. Both
- * show what the cluster holds, so only their owner can read them.
+ * show what the cluster holds, so only their owner can read them. A command moves a cache into its
+ * work folder while it uses it, and puts it back under a name that has its checksum.
  */
-import { hash } from 'node:crypto';
-import { accessSync, constants, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+
+import {
+  accessSync,
+  constants,
+  createReadStream,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+} from 'node:fs';
+import { rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { systemCode } from '../base/error.ts';
+import { swept } from '../system/buffer-sweeper.ts';
+import { isSqliteMisfit } from '../system/sqlite.ts';
 import { withTempFiles } from '../system/temp-files.ts';
 import type { Generation } from './layout.ts';
-import type { Repository } from './repository.ts';
+import { idOfTarget, type Repository } from './repository.ts';
 
 export interface Workspace {
   readonly folder: string;
-  /** The file for the indexes of a generation. */
-  cacheOf(repository: Repository, generation: Generation): string;
-  /** Deletes the caches of this target's other generations. */
-  dropOtherCaches(repository: Repository, generation: Generation): void;
+  /** Lends the file for a generation's indexes. It is absent unless it is as it was left. */
+  withCache<T>(
+    repository: Repository,
+    generation: Generation,
+    work: (path: string) => Promise<T>,
+  ): Promise<T>;
 }
 
 function isRunning(pid: number): boolean {
@@ -40,8 +55,14 @@ function usable(folder: string | null): string | null {
   }
 }
 
-const prefixOf = ({ recipient }: Repository): string =>
-  `${hash('sha256', recipient).slice(0, 32)}-g`;
+const prefixOf = (repository: Repository): string => `${idOfTarget(repository)}-g`;
+
+async function checksumOf(path: string): Promise<number> {
+  let sum = 0;
+  for await (const chunk of swept(createReadStream(path, { highWaterMark: 1024 * 1024 })))
+    sum = crc32(chunk, sum);
+  return sum;
+}
 
 export function withWorkspace<T>(
   cacheFolder: string | null,
@@ -60,14 +81,34 @@ export function withWorkspace<T>(
     const [, pid] = /^bellwether-work-(\d+)-/.exec(name) ?? [];
     return pid !== undefined && !isRunning(Number(pid));
   });
-  return withTempFiles(folder, () =>
-    work({
-      folder,
-      cacheOf: (repository, { number }) => join(caches, `${prefixOf(repository)}${number}.sqlite`),
-      dropOtherCaches: (repository, { number }) => {
-        const prefix = prefixOf(repository);
-        removeIf((name) => name.startsWith(prefix) && !name.startsWith(`${prefix}${number}.`));
-      },
-    }),
-  );
+
+  const withCache: Workspace['withCache'] = async (repository, generation, use) => {
+    const stemOf = ({ number }: Generation): string => `${prefixOf(repository)}${number}.`;
+    const stem = stemOf(generation);
+    const path = join(folder, `lent-${stem}sqlite`);
+    const nameNow = async (): Promise<string> => `${stem}${await checksumOf(path)}.cache`;
+    const found = readdirSync(caches).find((name) => name.startsWith(stem));
+    // Another command may take it first.
+    const checked =
+      found &&
+      (await rename(join(caches, found), path)
+        .then(nameNow)
+        .catch(() => null));
+    if (checked !== found) rmSync(path, { force: true });
+    const others = repository.generations.map(stemOf).filter((one) => one !== stem);
+    removeIf(
+      (name) =>
+        name.startsWith(prefixOf(repository)) && !others.some((one) => name.startsWith(one)),
+    );
+    try {
+      return await use(path);
+    } catch (thrown) {
+      if (isSqliteMisfit(thrown)) rmSync(path, { force: true });
+      throw thrown;
+    } finally {
+      // If this fails, the next command builds the cache anew.
+      await Promise.allSettled([nameNow().then((name) => rename(path, join(caches, name)))]);
+    }
+  };
+  return withTempFiles(folder, () => work({ folder, withCache }));
 }

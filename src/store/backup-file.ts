@@ -166,6 +166,23 @@ export async function* withKeys(
   yield written.digest();
 }
 
+/** Reads no more than the header, so the caller must know that the bytes are authentic. */
+export async function headerOf(
+  backup: AsyncIterable<Uint8Array>,
+  where: string,
+): Promise<BackupHeader> {
+  const start = magic.length + headBytes;
+  let held: Buffer = Buffer.alloc(0);
+  for await (const chunk of backup) {
+    held = Buffer.concat([held, chunk]);
+    if (held.length < start) continue;
+    const end = start + Math.min(partBytesMax, held.readUInt32BE(magic.length + 1));
+    if (held.length >= end)
+      return parseStoredJson(where, held.toString('utf8', start, end), headerSchema);
+  }
+  throw new AgentError('damaged', `${where} ends early`);
+}
+
 interface Part {
   readonly letter: string;
   readonly bytes: Buffer;

@@ -1,11 +1,13 @@
 /** Every recorded target makes a new cluster with its keys and its content. */
-import { cpSync, globSync } from 'node:fs';
+
+import { cpSync, globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { BlockLoader } from '../../src/content/formats/car-file.ts';
 import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import { resolvePath } from '../../src/content/formats/resolve-path.ts';
 import { openStorage } from '../../src/content/pins/content-storage.ts';
+import { sampleOf } from '../tables.ts';
 import { scratchHome } from '../unit/cli/command-line.ts';
 import { readJson } from './readers.ts';
 
@@ -16,7 +18,12 @@ test('some target is recorded', () => {
   expect(recordings.length).toBeGreaterThan(0);
 });
 
-test.each(recordings)('%s is restored', async (recording) => {
+const cases = recordings.flatMap((recording) => [
+  { recording, lost: 'nothing' },
+  ...sampleOf(['list', 'json'], () => false).map((lost) => ({ recording, lost })),
+]);
+
+test.each(cases)('$recording is restored, with $lost lost', async ({ recording, lost }) => {
   const { passphrase, cid, files } = readJson(join(folder, recording, 'target.json')) as {
     passphrase: string;
     cid: string;
@@ -26,14 +33,21 @@ test.each(recordings)('%s is restored', async (recording) => {
   const target = join(home, 'target');
   const data = join(home, 'data');
   cpSync(join(folder, recording, 'target'), target, { recursive: true });
+  const removed = globSync(join(target, `g1/snapshots/*.${lost}.age`))
+    .sort()
+    .slice(-1);
+  for (const file of removed) rmSync(file);
   const flags = ['--data', data, '--key-file', write('key', passphrase), '--json'];
   const { code, out, err } = await run(['restore', '--from', target, ...flags]);
-  expect([code, err]).toEqual([0, '']);
+  expect([code, err]).toEqual([
+    0,
+    removed.length === 0 ? '' : expect.stringContaining('is missing'),
+  ]);
   expect(JSON.parse(out)).toMatchObject({
     pinsWithBlocks: 2,
     ipnsKeysRestored: { included: ['site'] },
     s3KeysRestored: 'included',
-    problems: [],
+    problems: removed.map(() => expect.stringContaining(lost)),
   });
   const { db, store } = openStorage({}, { dir: join(data, 'content') });
   const load: BlockLoader = (one) => store.get(blockKey(one));

@@ -1,11 +1,12 @@
 /** What `restore --only` has found in a snapshot, and the ways to send it to the cluster. */
+
 import type { CID } from 'multiformats/cid';
 import type { Snapshot } from '../../backup/snapshots.ts';
-import type { StoredDags } from '../../backup/stored-dags.ts';
+import type { MadeBlocks } from '../../backup/stored-dags.ts';
 import type { Client } from '../../client/index.ts';
-import type { Block } from '../../content/formats/car-file.ts';
+import type { BlockLoader } from '../../content/formats/car-file.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
-import { cidOfWalkKey } from '../../content/formats/dag-walk.ts';
+import { walkKey } from '../../content/formats/dag-walk.ts';
 import {
   createFolderBlocks,
   linkedOf,
@@ -13,20 +14,16 @@ import {
 } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { emptyFolder } from '../../content/formats/tree-edit/folders.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
-import type { Io } from '../io.ts';
-import type { Unlocked } from './target-options.ts';
+import type { Restoring } from './target-contents.ts';
 import { type SendCar, uploadDags } from './upload-dags.ts';
 
-export interface Found extends Unlocked {
+export interface Found extends Restoring {
   readonly client: Client;
-  readonly io: Io;
   readonly snapshot: Snapshot;
-  readonly dags: StoredDags;
   /** As the user wrote it. */
   readonly shown: string;
   readonly root: CID;
-  /** New folders around the root, from the inside out. */
-  readonly folders: readonly Block[];
+  readonly made: MadeBlocks;
 }
 
 export interface Restored {
@@ -37,23 +34,23 @@ export interface Restored {
   readonly lacks?: string;
 }
 
-/** The root of what is sent. */
-export const topOf = ({ root, folders }: Found): string => cidText(folders.at(-1)?.cid ?? root);
+export const topOf = ({ root }: Found): string => cidText(root);
 
 /** The same content as all that a folder has, at this path. */
 export async function atPath(found: Found, path: readonly string[]): Promise<Found> {
   if (path.length === 0) return found;
-  const { write, written } = createFolderBlocks(found.dags.load);
-  let inner = await linkedOf(found.root, found.dags.load);
+  const load: BlockLoader = async (cid) =>
+    found.made.get(walkKey(cid)) ?? found.contents.dags.load(cid);
+  const { write, written } = createFolderBlocks(load);
+  let inner = await linkedOf(found.root, load);
   for (const name of path.toReversed())
     inner = await write({ ...emptyFolder, links: [linkTo(name, inner)] });
-  const folders = [...written].map(([key, bytes]) => ({ cid: cidOfWalkKey(key), bytes }));
-  return { ...found, folders };
+  return { ...found, root: inner.cid, made: new Map([...found.made, ...written]) };
 }
 
 export function uploadFound<T>(found: Found, send: SendCar<T>): Promise<T> {
-  const { dags, root, folders, shown, io } = found;
-  return uploadDags(dags, { roots: [root.toV1()], folders, shown }, io, send);
+  const { contents, root, made, shown, io } = found;
+  return uploadDags(contents, { roots: [root.toV1()], made, shown }, io, send);
 }
 
 /** Stores the content. Resolves with true if its only pin is one that lasts a day. */
@@ -65,3 +62,7 @@ export async function supply(found: Found, on: readonly string[]): Promise<boole
   const { name, expiresAt } = await client.getPin({ cid: topOf(found) });
   return name === temporaryName && expiresAt !== null;
 }
+
+/** Whether the CID is pinned, and no node has all of it. */
+export const lacksCopy = async (client: Client, cid: string): Promise<boolean> =>
+  (await client.findPinsWithoutCopy({ body: { cids: [cid] } })).cids.length > 0;

@@ -1,13 +1,14 @@
-/** `backup ls`, `backup verify` and `backup prune` on a target. They need no agent. */
-
-import { bytesOfGeneration, type Generation } from '../../backup/layout.ts';
-import { prune } from '../../backup/prune.ts';
-import { isComplete, snapshotsIn } from '../../backup/snapshots.ts';
+/** `backup ls` and `backup verify` on a target. They need no agent. */
+import { readHistory } from '../../backup/history.ts';
+import { counts } from '../../backup/lacks.ts';
+import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
+import { isComplete, isFull } from '../../backup/snapshots.ts';
+import { withContents } from '../../backup/stored-dags.ts';
 import {
   type CheckedSnapshot,
-  type Verified,
-  type VerifyOptions,
-  verifyGeneration,
+  judgeByKnownDamage,
+  type Verdict,
+  verifyTarget,
 } from '../../backup/verify-target.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import type { Outcome } from '../connection.ts';
@@ -15,140 +16,122 @@ import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { type Unlocked, withRepository } from './target-options.ts';
+import { lacksText, shownLack } from './lack-text.ts';
+import { damageText, reportDamage } from './target-contents.ts';
+import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 
 const pinsShownMax = 20;
 
-const totalOf = (generations: readonly Generation[]): number =>
-  generations.reduce((sum, one) => sum + bytesOfGeneration(one), 0);
+const forecastText = ({ lacks }: Verdict, options: Options): string =>
+  lacksText(lacks?.filter(counts) ?? [], options, 'If the cluster loses them');
 
-async function list({ repository }: Unlocked): Promise<Outcome> {
-  const problems: string[] = [];
-  const snapshots = [];
-  for await (const { generation, manifest } of snapshotsIn(
-    repository,
-    repository.generations,
-    (text) => problems.push(text),
-  )) {
+function stateText({ snapshot: { manifest }, isIntact }: CheckedSnapshot): string {
+  const made = isComplete(manifest) ? 'complete' : 'INCOMPLETE';
+  const names = manifest.only?.map((name) => `@${name}`);
+  return (isIntact ? made : 'DAMAGED') + (names ? `, only ${firstOf(names, 3)}` : '');
+}
+
+async function list({ repository, workspace }: Unlocked, options: Options): Promise<Outcome> {
+  const history = await readHistory(repository, workspace.folder);
+  const verdict = await withContents(history, workspace, judgeByKnownDamage);
+  const checked = verdict.snapshots.toReversed();
+  const snapshots = checked.map(({ snapshot: { generation, manifest }, isIntact }) => {
     const { id, createdAt, node, only, names, pins, sentBytes } = manifest;
-    const complete = isComplete(manifest);
-    snapshots.unshift({
+    const complete = isIntact && isComplete(manifest);
+    return {
       id,
       generation: generation.number,
       createdAt,
       node,
       only,
       complete,
+      isIntact,
       names,
       pins,
       sentBytes,
-    });
-  }
+    };
+  });
+  const rows = checked.map((one) => {
+    const { id, names, pins, sentBytes } = one.snapshot.manifest;
+    return [id, one.snapshot.generation.number, names, pins, sizeOf(sentBytes), stateText(one)];
+  });
+  const heads = ['SNAPSHOT', 'GENERATION', 'NAMES', 'PINS', 'SENT', 'STATE'];
+  const table = rows.length === 0 ? 'no snapshot yet\n' : tableOf(heads, rows, ['SENT', 'NAMES']);
   const generations = repository.generations.map((one) => ({
     number: one.number,
     bytes: bytesOfGeneration(one),
   }));
-  const rows = snapshots.map((one) => [
-    one.id,
-    one.generation,
-    one.names,
-    one.pins,
-    sizeOf(one.sentBytes),
-    (one.complete ? 'complete' : 'INCOMPLETE') +
-      (one.only === null
-        ? ''
-        : `, only ${firstOf(
-            one.only.map((name) => `@${name}`),
-            3,
-          )}`),
-  ]);
-  const table = tableOf(['SNAPSHOT', 'GENERATION', 'NAMES', 'PINS', 'SENT', 'STATE'], rows, [
-    'SENT',
-    'NAMES',
-  ]);
-  const sizes = generations.map(
-    ({ number, bytes }) => `generation ${number} takes ${sizeOf(bytes)}\n`,
-  );
+  const sizes = repository.generations.map((one) => {
+    const state = one.snapshots.length === 0 ? ', and is unfinished' : '';
+    return `generation ${one.number} takes ${sizeOf(bytesOfGeneration(one))}${state}\n`;
+  });
+  const problems = verdict.isIntact ? [] : verdict.problems;
+  const lacking = verdict.lacks?.map(shownLack) ?? [];
   const { clusterId, target } = repository;
   return {
-    value: { target: target.shown, clusterId, snapshots, generations, problems },
-    text: `${rows.length === 0 ? 'no snapshot yet\n' : table}${sizes.join('')}`,
-    lacks: problems.length === 0 ? null : `not listed: ${problems.join('; ')}`,
+    value: { target: target.shown, clusterId, snapshots, generations, problems, lacking },
+    text: table + sizes.join('') + forecastText(verdict, options),
+    lacks: verdict.awaitsRun || history.unread.length > 0 ? damageText(repository, problems) : null,
   };
 }
 
-async function reading<T>(
-  { passphrase, workspace }: Unlocked,
-  { io, generations }: { readonly io: Io; readonly generations: readonly Generation[] },
-  work: (options: VerifyOptions) => Promise<T>,
-): Promise<T> {
-  const progress = createProgressBar(io, 'verify', totalOf(generations));
-  return work({ passphrase, folder: workspace.folder, onProgress: progress.add }).finally(
-    progress.end,
-  );
-}
-
-function affectedText({ id, affected: { count, first } }: CheckedSnapshot): string {
+function affectedText({ snapshot, affected: { count, first } }: CheckedSnapshot): string {
   if (count === 0) return '';
   const lines = first.slice(0, pinsShownMax).map(({ cid, name }) => `  ${cid} ${clean(name)}\n`);
   const more = count > lines.length ? '  ...\n' : '';
-  return `snapshot ${id} has lost blocks of ${plural(count, 'pin')}:\n${lines.join('')}${more}`;
+  const head = `snapshot ${snapshot.manifest.id} has lost blocks of ${plural(count, 'pin')}`;
+  return `${head}:\n${lines.join('')}${more}`;
 }
 
-async function verify(unlocked: Unlocked, io: Io): Promise<Outcome> {
-  const { repository } = unlocked;
+function summaryOf({ isIntact, problems, lacks }: Verdict, isIncomplete: boolean): string {
+  if (!isIntact || isIncomplete) return '';
+  if (problems.length > 0) return ': no snapshot lacks those blocks any more';
+  return lacks?.some(counts) ? ': what was saved is intact' : ': all is intact';
+}
+
+async function verify(
+  { repository, workspace, passphrase }: Unlocked,
+  options: Options,
+  io: Io,
+): Promise<Outcome> {
   const { generations, target } = repository;
-  const all: Verified[] = [];
-  await reading(unlocked, { io, generations }, async (options) => {
-    for (const generation of generations.toReversed())
-      all.push(await verifyGeneration(repository, generation, options));
-  });
-  const problems = all.flatMap((one) => one.problems);
-  const snapshots = all.flatMap((one) => one.snapshots);
-  const packs = all.reduce((sum, one) => sum + one.packs, 0);
-  const isIntact = all.every((one) => one.isIntact);
-  const bytes = totalOf(generations);
-  const verdict =
-    problems.length === 0 ? 'all is intact' : 'no snapshot lacks those blocks any more';
+  const history = await readHistory(repository, workspace.folder);
+  const bytes = bytesOfGenerations(generations);
+  const progress = createProgressBar(io, 'verify', bytes);
+  const how = { passphrase, workspace, onProgress: progress.add };
+  const verdict = await verifyTarget(history, how).finally(progress.end);
+  const { problems } = verdict;
+  const packs = generations.flatMap(history.packsOf).length;
+  const snapshots = verdict.snapshots.map(({ snapshot, ...checked }) => ({
+    id: snapshot.manifest.id,
+    generation: snapshot.generation.number,
+    isFull: isFull(snapshot),
+    ...checked,
+  }));
+  const incomplete =
+    snapshots.length === 0
+      ? `${target.shown} has no snapshot yet`
+      : incompleteText(history.snapshots);
   const text =
     problems.map((problem) => `${problem}\n`).join('') +
-    snapshots.map(affectedText).join('') +
+    verdict.snapshots.map(affectedText).join('') +
+    forecastText(verdict, options) +
     `read ${plural(snapshots.length, 'snapshot')} and ${plural(packs, 'pack')}, ${sizeOf(bytes)}` +
-    `${isIntact ? `: ${verdict}` : ''}\n`;
+    `${summaryOf(verdict, incomplete !== null)}\n`;
+  const lacking = verdict.lacks?.map(shownLack) ?? [];
+  const value = { target: target.shown, packs, bytes, problems, snapshots, lacking };
+  if (verdict.isIntact) return { value, text, lacks: incomplete };
+  if (verdict.awaitsRun) await reportDamage(repository, problems, options, io);
+  const rest = verdict.lacks === null ? "Its newest snapshot can't be read" : 'The rest restores';
   const damage =
-    `${target.shown} is damaged. The rest restores, and the next backup sends again what ` +
+    `${target.shown} is damaged. ${rest}, and the next backup sends again what ` +
     `the cluster still has. 'backup --new-generation' and 'backup prune' clear the damaged files`;
-  return {
-    value: { target: target.shown, packs, bytes, problems, snapshots },
-    text,
-    ...(!isIntact && { lacks: damage, code: 'damaged' }),
-    ...(isIntact && snapshots.length === 0 && { lacks: `${target.shown} has no snapshot yet` }),
-  };
-}
-
-async function pruneOld(unlocked: Unlocked, io: Io): Promise<Outcome> {
-  const { repository } = unlocked;
-  const generations = repository.generations.slice(-1);
-  const pruned = await reading(unlocked, { io, generations }, (options) =>
-    prune(repository, options),
-  );
-  const text =
-    pruned.generations.length === 0
-      ? 'there is no older generation to delete; ' +
-        "'backup --to TARGET --new-generation' begins a new one\n"
-      : `generation ${generations[0]?.number} is intact; ` +
-        `deleted generation ${pruned.generations.join(', ')}, ` +
-        `with ${plural(pruned.snapshots, 'snapshot')} and ${sizeOf(pruned.bytes)}\n`;
-  return { value: { target: repository.target.shown, ...pruned }, text };
+  return { value, text, lacks: [damage, incomplete].filter(Boolean).join('; '), code: 'damaged' };
 }
 
 const onTarget =
-  (work: (unlocked: Unlocked, io: Io) => Promise<Outcome>) =>
+  (work: (unlocked: Unlocked, options: Options, io: Io) => Promise<Outcome>) =>
   (options: Options, io: Io): Promise<Outcome> =>
-    withRepository(options, io, (unlocked) => work(unlocked, io));
+    withRepository(options, io, (unlocked) => work(unlocked, options, io));
 
-export const inspections = {
-  ls: onTarget(list),
-  verify: onTarget(verify),
-  prune: onTarget(pruneOld),
-};
+export const inspections = { ls: onTarget(list), verify: onTarget(verify) };

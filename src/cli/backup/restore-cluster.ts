@@ -1,106 +1,112 @@
 /**
  * `restore --from TARGET --data FOLDER` makes the first master of a new cluster. If the content
  * does not fit there, it is left for `restore --missing`, once the other nodes have joined.
+ * It takes the newest catalog and moves no name, since an older state may show what was removed.
  */
+
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
+import { faultsOf } from '../../backup/damage.ts';
+import { excusedAmong, lacksOf } from '../../backup/lacks.ts';
+import { isLoss } from '../../backup/repository.ts';
+import { fetchCatalog, readWholeList } from '../../backup/snapshot-files.ts';
 import { findSecrets } from '../../backup/snapshot-keys.ts';
-import { fetchCatalog, readList, type Snapshot } from '../../backup/snapshots.ts';
-import { type StoredDags, withStoredDags } from '../../backup/stored-dags.ts';
+import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import type { CarInput } from '../../content/formats/car-file.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
 import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
-import { programText } from '../program-name.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
+import { firstOf } from '../table.ts';
 import { type Options, restore } from './file-backup.ts';
-import {
-  lackOf,
-  snapshotOfCluster,
-  snapshotText,
-  type Unlocked,
-  withRepository,
-} from './target-options.ts';
+import { lacksText, restoreCommand, shownLack } from './lack-text.ts';
+import { type Restoring, withRestoring } from './target-contents.ts';
+import { incompleteText, snapshotText } from './target-options.ts';
 
 /** The tables of the store, and the reserve that an agent leaves free. */
 const neededFor = (bytes: number): number => 1.05 * bytes + 512 * 1024 * 1024;
 
-async function rootsOf({ repository }: Unlocked, snapshot: Snapshot): Promise<CID[]> {
+async function rootsOf({ contents, scope }: Restoring): Promise<CID[]> {
   const roots: CID[] = [];
-  for await (const { type, cid } of readList(repository, snapshot)) {
+  for await (const { type, cid } of readWholeList(contents, scope.snapshots[0])) {
     const root = type === 'pin' ? wantedCid(cid) : null;
     if (root !== null) roots.push(root);
   }
   return roots;
 }
 
-function missingText(count: number, { manifest }: Snapshot, problems: readonly string[]): string {
-  const causes = [
-    ...problems,
-    ...(manifest.only === null ? [] : ['the snapshot has only the content of some names']),
-    ...(manifest.pinsMissing.length === 0
-      ? []
-      : [`when the snapshot was made, ${lackOf(manifest)}`]),
-  ];
-  return (
-    `${causes.join('; ')}. So ${plural(count, 'pin')} could not be restored; the rest is there. ` +
-    "'restore --missing --snapshot ID' takes them from another snapshot"
-  );
-}
-
-export function restoreCluster(options: Options, io: Io): Promise<Outcome> {
-  return withRepository(options, io, async (unlocked) => {
-    const { repository, passphrase, workspace } = unlocked;
-    const snapshot = await snapshotOfCluster(repository, options, io);
-    const { id } = snapshot.manifest;
-    const file = join(workspace.folder, `${id}.backup`);
-    await fetchCatalog(repository, snapshot, file);
-    let progress: Progress | undefined;
-    let shortage: string | null = null;
-
-    async function blocksFrom(dags: StoredDags, freeBytes: number): Promise<CarInput | null> {
-      const roots = await rootsOf(unlocked, snapshot);
-      const { bytes, blocks } = await dags.select(roots);
-      if (neededFor(bytes) > freeBytes) {
-        shortage =
-          `the content needs ${sizeOf(neededFor(bytes))} with its tables and the reserve, ` +
-          `and ${options.data} has only ${sizeOf(freeBytes)} free`;
-        return null;
-      }
-      progress = createProgressBar(io, id, bytes);
-      return { roots, blocks: blocks(progress.add) };
-    }
-
-    const otherSecrets = (lacking: readonly NeededSecret[]) =>
-      findSecrets(repository, snapshot, lacking, { folder: workspace.folder, passphrase });
-
-    async function make(dags: StoredDags | null): Promise<Outcome> {
-      const otherBlocks = dags ? (freeBytes: number) => blocksFrom(dags, freeBytes) : undefined;
-      const sources = { passphrase, otherBlocks, otherSecrets };
-      const made = await restore(file, options, sources).finally(() => progress?.end());
-      const { blocks, pinsMissing } = made.value;
-      const problems = dags?.problems() ?? [];
-      const next =
-        'When enough nodes have joined, send them the content: ' +
-        `${programText()} restore --from ${repository.target.shown} --missing --snapshot ${id} ` +
-        `${options.keyFile ? `--key-file ${options.keyFile}` : '--ask-passphrase'} ` +
-        `--data ${made.value.data}\n`;
-      const lacks = [
-        shortage && `${shortage}, so the cluster is restored without it`,
-        pinsMissing?.count && missingText(pinsMissing.count, snapshot, problems),
-        made.lacks,
-      ];
-      return {
-        value: { ...made.value, snapshot: id, problems },
-        text: `from ${snapshotText(snapshot)}\n${made.text}${blocks === null ? next : ''}`,
-        lacks: lacks.filter(Boolean).join('; ') || null,
-      };
-    }
-
-    return options.blocks === false
-      ? make(null)
-      : withStoredDags(repository, snapshot, workspace, make);
+/** An older catalog may have what was removed or made private since, so the user must choose it. */
+async function catalogFile({ contents, scope, options }: Restoring): Promise<string> {
+  const { repository, snapshots, folder } = contents;
+  const [snapshot] = scope.snapshots;
+  const file = join(folder, `${snapshot.manifest.id}.backup`);
+  await fetchCatalog(repository, snapshot, file).catch((cause: unknown) => {
+    if (!isLoss(cause)) throw cause;
+    const before = snapshots[snapshots.indexOf(snapshot) + 1]?.manifest.id;
+    const first = before
+      ? `Take the snapshot before it: ${restoreCommand({ ...options, snapshot: before })}`
+      : 'Start a new cluster';
+    const then = "Then 'restore --only @NAME' brings each name's newest state";
+    throw new AgentError('damaged', `${cause.message}. ${first}. ${then}`, { cause });
   });
+  return file;
 }
+
+async function makeCluster(restoring: Restoring): Promise<Outcome> {
+  const { contents, scope, passphrase, options, io } = restoring;
+  const [snapshot] = scope.snapshots;
+  const { id } = snapshot.manifest;
+  const incomplete = scope.isExact ? null : incompleteText(scope.snapshots);
+  if (incomplete !== null) io.err(`bellwether: ${incomplete}\n`);
+  let progress: Progress | undefined;
+  let shortage: string | null = null;
+
+  async function otherBlocks(freeBytes: number): Promise<CarInput | null> {
+    if (options.blocks === false) return null;
+    const roots = await rootsOf(restoring);
+    const { bytes, blocks } = await contents.dags.select(roots);
+    if (neededFor(bytes) > freeBytes) {
+      shortage =
+        `the content needs ${sizeOf(neededFor(bytes))} with its tables and the reserve, ` +
+        `and ${options.data} has only ${sizeOf(freeBytes)} free`;
+      return null;
+    }
+    progress = createProgressBar(io, id, bytes);
+    return { roots, blocks: blocks(progress.add) };
+  }
+
+  const otherSecrets = (lacking: readonly NeededSecret[]) =>
+    findSecrets(contents, snapshot, lacking, { folder: contents.folder, passphrase });
+
+  const sources = { passphrase, otherBlocks, otherSecrets };
+  const made = await restore(await catalogFile(restoring), options, sources).finally(() =>
+    progress?.end(),
+  );
+  const { blocks, pinsMissing, data } = made.value;
+  // The store has the last word on what has arrived.
+  const absent = pinsMissing?.count ?? 0;
+  const lacking = absent === 0 ? [] : await lacksOf(contents, scope);
+  const failed = absent - excusedAmong(lacking).size;
+  const problems = faultsOf(contents.repository);
+  const next =
+    blocks === null
+      ? 'When enough nodes have joined, send them the content: ' +
+        `${restoreCommand({ ...options, data }, '--missing')}\n`
+      : lacksText(lacking, { ...options, data }, 'Once the agent runs');
+  const lacks = [
+    shortage && `${shortage}, so the cluster is restored without it`,
+    failed > 0 && problems.length > 0 && firstOf(problems, 3),
+    failed > 0 && `${plural(failed, 'pin')} could not be restored whole; the rest is there`,
+    made.lacks,
+  ];
+  return {
+    value: { ...made.value, snapshot: id, problems, lacking: lacking.map(shownLack) },
+    text: `from ${snapshotText(snapshot)}\n${made.text}${next}`,
+    lacks: lacks.filter(Boolean).join('; ') || null,
+  };
+}
+
+export const restoreCluster = (options: Options, io: Io): Promise<Outcome> =>
+  withRestoring(options, io, makeCluster);

@@ -3,35 +3,73 @@
  * keeps its settings. A deleted one is made with those that it had, but private.
  */
 
+import { nullIfLost } from '../../backup/repository.ts';
+import { namesOf } from '../../backup/saved-states.ts';
+import { listOfCatalog } from '../../backup/snapshot-files.ts';
 import { findSecrets } from '../../backup/snapshot-keys.ts';
-import type { ListedName } from '../../backup/snapshots.ts';
+import type { ListedName, Snapshot } from '../../backup/snapshots.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { ClientError, type Name, type NameWritten } from '../../client/index.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
-import { atPath, type Found, type Restored, supply, topOf, uploadFound } from './found-content.ts';
+import {
+  atPath,
+  type Found,
+  lacksCopy,
+  type Restored,
+  supply,
+  topOf,
+  uploadFound,
+} from './found-content.ts';
+import { restoreCommand } from './lack-text.ts';
+import { snapshotText } from './target-options.ts';
 
 export const unchanged = 'is unchanged';
 
 export interface WantedOfName {
   readonly path: readonly string[];
-  /** Whether what was private may become public without a question. */
+  /** The newest with the name, whose settings it gets. */
+  readonly settingsFrom: Snapshot;
+  /** Whether all of it was public, or may become so without a question. */
   readonly mayPublish: boolean;
 }
 
+type Site = NonNullable<ListedName['site']>;
+
+/** If a list of release 0.5 has lost its catalog, the name shows as little as it can. */
+async function siteOf(
+  { contents }: Found,
+  { name, site }: ListedName,
+  snapshot: Snapshot,
+): Promise<Site> {
+  if (site !== undefined) return site;
+  const names = await namesOf(listOfCatalog(contents, snapshot, null)).catch(nullIfLost);
+  const closed = { listing: false, domains: [], previousFilesMs: 0, follows: null };
+  return names?.find((one) => one.name === name)?.site ?? closed;
+}
+
 /** A name takes a rule only from the pin that it is made for, and no limits with an upload. */
-async function makeName(found: Found, listed: ListedName): Promise<NameWritten> {
+async function makeName(
+  found: Found,
+  listed: ListedName,
+  { listing, previousFilesMs }: Site,
+): Promise<NameWritten> {
   const { client } = found;
   const { name, keep, keepForMs, quotaBytes, min, max, on } = listed;
+  const settings = { keep, listing, previousFilesMs };
   if (on.length === 0 && keepForMs === null && quotaBytes === null)
     return uploadFound(found, (car) =>
-      client.addNameContent({ name, ...car, keep, min, max, expectedVersion: 0 }),
+      client.addNameContent({ name, ...car, ...settings, min, max, expectedVersion: 0 }),
     );
   const cid = topOf(found);
   const isNew = await supply(found, on);
   if (isNew) await client.putPin({ cid, body: { name, min, max, expiresAt: null } });
   const put = (expectedVersion: number, quota: number | null): Promise<NameWritten> =>
-    client.putName({ name, expectedVersion, body: { cid, keep, keepForMs, quotaBytes: quota } });
+    client.putName({
+      name,
+      expectedVersion,
+      body: { cid, ...settings, keepForMs, quotaBytes: quota },
+    });
   const made = await put(0, quotaBytes).catch(async (thrown: unknown) => {
     if (!(thrown instanceof ClientError) || thrown.code !== 'too-large') throw thrown;
     // The name was over its quota, and only a name that has its content already can be that.
@@ -42,11 +80,21 @@ async function makeName(found: Found, listed: ListedName): Promise<NameWritten> 
   return made;
 }
 
-async function bringBack(found: Found, listed: ListedName): Promise<Restored> {
-  const { name, cid, version } = await makeName(found, listed);
+async function bringBack(
+  found: Found,
+  listed: ListedName,
+  { settingsFrom }: WantedOfName,
+): Promise<Restored> {
+  const site = await siteOf(found, listed, settingsFrom);
+  const { name, cid, version } = await makeName(found, listed, site);
   const notes = [`is back, as version ${version}`];
-  if (listed.public)
-    notes.push(`was public, and is private until 'bellwether name set ${name} ${cid} --public'`);
+  // Another name may have one of them by now, which must not fail the restore.
+  const domains = site.domains.map((domain) => ` --domain ${domain}`).join('');
+  const set = `bellwether name set ${name} ${cid}`;
+  if (listed.public) notes.push(`was public, and is private until '${set} --public${domains}'`);
+  else if (domains !== '') notes.push(`has no domain until '${set}${domains}'`);
+  if (site.follows !== null)
+    notes.push(`follows nothing until 'bellwether name follow ${name} ${site.follows}'`);
   if (listed.hasCors) notes.push('had CORS rules, which you must set again');
   return { cid, version, notes };
 }
@@ -66,7 +114,7 @@ async function addVersion(found: Found, now: Name): Promise<Restored> {
 async function putPath(
   found: Found,
   { name, on }: ListedName,
-  { path, mayPublish }: WantedOfName,
+  { path, mayPublish }: Pick<WantedOfName, 'path' | 'mayPublish'>,
 ): Promise<Restored> {
   const { client, root } = found;
   const isNew = await supply(found, on);
@@ -93,17 +141,25 @@ async function restoreInto(
   now: Name,
   { path, mayPublish }: WantedOfName,
 ): Promise<Restored> {
-  const isAllowed = mayPublish || listed.public;
-  const isSame = path.length === 0 && now.cid === listed.cid;
-  if (now.public && !isAllowed && !isSame) await confirmPublishing(found, now);
+  const isSame = path.length === 0 && now.cid === topOf(found);
+  if (now.public && !mayPublish && !isSame) await confirmPublishing(found, now);
   if (path.length === 0) return addVersion(found, now);
-  return putPath(found, listed, { path, mayPublish: isAllowed || now.public });
+  return putPath(found, listed, { path, mayPublish: mayPublish || now.public }).catch(
+    async (cause: unknown) => {
+      if (!(cause instanceof ClientError) || !(await lacksCopy(found.client, now.cid))) throw cause;
+      const text =
+        `${snapshotText(found.snapshot)} has ${found.shown}, ` +
+        `but @${now.name} takes no edit while it lacks blocks. ` +
+        `Restore all of the name: ${restoreCommand(found.options, '--only', `@${now.name}`)}`;
+      throw new AgentError('unavailable', text, { cause });
+    },
+  );
 }
 
 async function restoreKey(found: Found, needed: { name: string; id: string }): Promise<void> {
-  const { repository, snapshot, workspace, passphrase, client } = found;
+  const { contents, snapshot, workspace, passphrase, client } = found;
   const opening = { folder: workspace.folder, passphrase };
-  const secret = (await findSecrets(repository, snapshot, [needed], opening)).get(needed.id);
+  const secret = (await findSecrets(contents, snapshot, [needed], opening)).get(needed.id);
   if (secret === undefined) throw new AgentError('not-found', 'no snapshot has it');
   const body = { secret: Buffer.from(secret).toString('base64') };
   await client.importNameKey({ name: needed.name, body });
@@ -118,13 +174,13 @@ export async function restoreName(
   const { client } = found;
   const now = await client.getName({ name, consistency: 'linearizable' }).catch(nullIfMissing);
   const restored = await (now === null
-    ? bringBack(await atPath(found, wanted.path), listed)
+    ? bringBack(await atPath(found, wanted.path), listed, wanted)
     : restoreInto(found, listed, now, wanted));
   const noting = (note: string): Restored => ({ ...restored, notes: [...restored.notes, note] });
   if (ipns === null || (now?.ipns === ipns && !now.ipnsKeyMissing)) return restored;
   if (now?.ipns && now.ipns !== ipns)
     return noting(`was at /ipns/${ipns}, but the name keeps the key of /ipns/${now.ipns}`);
-  return restoreKey(found, { name, id: ipns }).then(
+  return restoreKey({ ...found, snapshot: wanted.settingsFrom }, { name, id: ipns }).then(
     () => noting(`has the key of /ipns/${ipns} again`),
     (thrown: unknown) => ({
       ...restored,

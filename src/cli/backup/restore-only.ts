@@ -1,28 +1,31 @@
 /**
  * `restore --from TARGET --only WHAT` brings a name, a path in one, or a CID back into the running
- * cluster. A name gets a new version, and an existing pin stays as it is.
+ * cluster. A name gets a new version, and an existing pin stays as it is. If files are lost, it
+ * restores the rest and lists them.
  */
-import type { CID } from 'multiformats/cid';
-import { type Listed, readList, type Snapshot } from '../../backup/snapshots.ts';
-import { type StoredDags, withStoredDags } from '../../backup/stored-dags.ts';
+
+import { faultsOf } from '../../backup/damage.ts';
+import { isLoss } from '../../backup/repository.ts';
+import { type Restorable, restorable, type State } from '../../backup/restorable.ts';
+import { statesOfCid, statesOfNames } from '../../backup/saved-states.ts';
+import type { Listed, Snapshot } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import type { Client } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { cidText, parseCid } from '../../content/formats/cid-text.ts';
+import { cidText } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
-import { resolvePath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
+import { nullIfMissing } from '../client/failure.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
+import { firstOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { type Found, type Restored, supply } from './found-content.ts';
+import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
+import { lossesText, shownLosses } from './lack-text.ts';
 import { restoreName, unchanged } from './restore-name.ts';
-import {
-  candidateSnapshots,
-  snapshotText,
-  type Unlocked,
-  withRepository,
-} from './target-options.ts';
+import { type Restoring, withRestoring } from './target-contents.ts';
+import { snapshotText } from './target-options.ts';
 
 interface Wanted {
   readonly text: string;
@@ -64,105 +67,157 @@ async function restorePin(
   return { cid, notes: [isNew ? `is pinned as ${cid}` : `${state}; it has a copy now`] };
 }
 
-async function entryOf(
-  { repository }: Unlocked,
-  snapshot: Snapshot,
-  { type, id }: Wanted,
-): Promise<Listed | undefined> {
-  for await (const entry of readList(repository, snapshot)) {
-    if (entry.type === type && (type === 'name' ? entry.name : entry.cid) === id) return entry;
-    if (type === 'name' && entry.type === 'pin') break;
-  }
-  return undefined;
+/** The last backup may have run after the accident. */
+function hintAtOlder(states: readonly State[], taken: State): string[] {
+  const older = states.slice(states.indexOf(taken) + 1).find(({ isCurrent }) => isCurrent);
+  if (older === undefined) return [];
+  const { id, createdAt } = older.snapshot.manifest;
+  return [`was different at ${createdAt}; --snapshot ${id} restores that`];
 }
 
-/** null if the snapshot does not have it. */
-async function rootIn(dags: StoredDags, top: CID, { path }: Wanted): Promise<CID | null> {
-  return resolvePath(top, path, dags.load).catch((thrown: unknown) => {
-    if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
-    throw thrown;
+function notesOn({ skipped: [newer], losses, lastWhole }: Restorable): string[] {
+  const notes: string[] = [];
+  if (newer) {
+    const fate = newer.wasSaved ? 'is lost in the target' : 'was never saved';
+    notes.push(`had a newer state at ${snapshotText(newer.snapshot)}, which ${fate}`);
+  }
+  if (losses.length > 0 && lastWhole?.isCurrent) {
+    const { id, createdAt } = lastWhole.snapshot.manifest;
+    notes.push(`was last whole at ${createdAt}; --snapshot ${id} restores that`);
+  }
+  return notes;
+}
+
+/** Says how the result falls short of the newest saved state, or is null. */
+function damageOf({ text }: Wanted, { found, skipped, losses }: Restorable): string | null {
+  if (found === null) return `the backup lacks blocks of ${text}, so nothing of it is restored`;
+  if (losses.length > 0)
+    return `${text} lacks the newest version of ${plural(losses.length, 'path')}`;
+  return skipped.some(({ wasSaved }) => wasSaved)
+    ? `the newest saved state of ${text} is lost`
+    : null;
+}
+
+/** Whether the cluster has whole what the target has only in part. */
+async function isBetterInCluster(
+  client: Client,
+  { type, id }: Wanted,
+  { found, skipped, losses }: Restorable,
+): Promise<boolean> {
+  const newest = skipped.find(({ wasSaved }) => wasSaved) ?? (losses.length > 0 && found?.state);
+  if (type !== 'name' || !newest) return false;
+  const now = await client.getName({ name: id, consistency: 'linearizable' }).catch(nullIfMissing);
+  return now?.cid === cidText(newest.cid) && !(await lacksCopy(client, now.cid));
+}
+
+/** Nobody knows whether an earlier version was ever public. */
+const wasPublic = ({ listed, isCurrent }: State): boolean =>
+  isCurrent && listed?.type === 'name' && listed.public;
+
+interface Attempt {
+  readonly left: Restorable;
+  /** null if nothing was changed. */
+  readonly restored: (Restored & { readonly snapshot: Snapshot }) | null;
+  readonly damage: string | null;
+}
+
+async function attempt(
+  restoring: Restoring,
+  client: Client,
+  wanted: Wanted,
+  states: readonly State[],
+): Promise<Attempt> {
+  const { contents, options } = restoring;
+  const { text, path } = wanted;
+  const left = await restorable(contents.dags, states, path);
+  if (left.found === null && left.skipped.length === 0) {
+    const where = options.snapshot
+      ? `snapshot ${options.snapshot} does not have`
+      : `no snapshot in ${contents.repository.target.shown} has`;
+    throw new AgentError('not-found', `${where} ${text}`);
+  }
+  const damage = damageOf(wanted, left);
+  if (left.found === null) return { left, restored: null, damage };
+  if (await isBetterInCluster(client, wanted, left))
+    return {
+      left,
+      restored: null,
+      damage: `${text} is unchanged, since the cluster has it whole and the target does not`,
+    };
+  const { state, root } = left.found;
+  const { snapshot } = state;
+  const found = { ...restoring, client, snapshot, shown: text, root, made: left.made };
+  const sources = [state, ...left.losses.flatMap(({ older }) => older ?? [])];
+  const mayPublish = options.yes === true || sources.every(wasPublic);
+  const { listed, snapshot: settingsFrom } = states[0] ?? state;
+  const restored = await (listed?.type === 'name'
+    ? restoreName(found, listed, { path, mayPublish, settingsFrom })
+    : restorePin(found, listed, wanted));
+  const hints =
+    path.length === 0 && restored.notes.includes(unchanged) ? hintAtOlder(states, state) : [];
+  const notes = [...restored.notes, ...hints, ...notesOn(left)];
+  return { left, restored: { ...restored, notes, snapshot }, damage };
+}
+
+/** An upload may be the first to meet some damage. The next attempt then goes around it. */
+async function restoreOne(
+  restoring: Restoring,
+  client: Client,
+  wanted: Wanted,
+  states: readonly State[],
+): Promise<Attempt> {
+  const { surprises } = restoring.contents.dags;
+  const before = surprises();
+  return attempt(restoring, client, wanted, states).catch((thrown: unknown) => {
+    if (!isLoss(thrown) || surprises() === before) throw thrown;
+    return restoreOne(restoring, client, wanted, states);
   });
 }
 
-/** The last backup may have run after the accident. */
-async function hintAtOlder(
-  unlocked: Unlocked,
-  older: AsyncIterable<Snapshot>,
-  wanted: Wanted,
-  cid: string,
-): Promise<string[]> {
-  for await (const snapshot of older) {
-    const listed = await entryOf(unlocked, snapshot, wanted);
-    if (listed === undefined || listed.cid === cid) continue;
-    const { id, createdAt } = snapshot.manifest;
-    return [`was different at ${createdAt}; --snapshot ${id} restores that`];
-  }
-  return [];
-}
-
-async function restoreOne(
-  unlocked: Unlocked,
+async function restoreAll(
+  restoring: Restoring,
   client: Client,
-  wanted: Wanted,
-  { options, io }: { options: Options; io: Io },
-) {
-  const { repository, workspace } = unlocked;
-
-  const restoreFrom = (snapshot: Snapshot, listed: Listed | undefined) =>
-    withStoredDags(repository, snapshot, workspace, async (dags) => {
-      const top = parseCid(listed?.cid ?? wanted.id, 'cid');
-      const root = listed !== undefined || dags.has(top) ? await rootIn(dags, top, wanted) : null;
-      if (root === null) return null;
-      const shown = wanted.text;
-      const found = { ...unlocked, client, io, snapshot, dags, shown, root, folders: [] };
-      const restored = await (listed?.type === 'name'
-        ? restoreName(found, listed, { path: wanted.path, mayPublish: options.yes === true })
-        : restorePin(found, listed, wanted));
-      return { only: wanted.text, snapshot, ...restored };
+  all: readonly Wanted[],
+): Promise<Outcome> {
+  const { contents, scope, options, io } = restoring;
+  const names = all.filter(({ type }) => type === 'name').map(({ id }) => id);
+  const ofNames = await statesOfNames(contents, scope, names);
+  const results: object[] = [];
+  const damages: string[] = [];
+  const lacking: string[] = [];
+  for (const wanted of all) {
+    const only = wanted.text;
+    const states = ofNames.get(wanted.id) ?? (await statesOfCid(contents, scope, wanted.id));
+    const { left, restored, damage } = await restoreOne(restoring, client, wanted, states);
+    if (damage !== null) damages.push(damage);
+    if (restored === null) continue;
+    const { snapshot, notes, lacks, ...one } = restored;
+    // What is done is shown at once, since a later one may fail.
+    if (!options.json)
+      io.out(
+        `${only} from ${snapshotText(snapshot)} ${notes.join(`\n${only} `)}\n` +
+          lossesText(only, left.losses),
+      );
+    const skipped = [...new Set(left.skipped.map((state) => state.snapshot.manifest.id))];
+    results.push({
+      only,
+      ...one,
+      snapshot: snapshot.manifest.id,
+      skipped,
+      lost: shownLosses(left.losses),
     });
-
-  // A CID that is no pin may still be a file or folder inside one.
-  const newestOfGenerations = new Map<number, Snapshot>();
-  const candidates = candidateSnapshots(repository, options, io);
-  for await (const snapshot of candidates) {
-    const { number } = snapshot.generation;
-    if (wanted.type === 'pin' && !newestOfGenerations.has(number))
-      newestOfGenerations.set(number, snapshot);
-    const listed = await entryOf(unlocked, snapshot, wanted);
-    const restored = listed && (await restoreFrom(snapshot, listed));
-    if (!restored) continue;
-    if (wanted.path.length > 0 || !restored.notes.includes(unchanged)) return restored;
-    const hints = await hintAtOlder(unlocked, candidates, wanted, restored.cid);
-    return { ...restored, notes: [...restored.notes, ...hints] };
+    if (lacks !== undefined) lacking.push(lacks);
   }
-  for (const snapshot of newestOfGenerations.values()) {
-    const restored = await restoreFrom(snapshot, undefined);
-    if (restored) return restored;
-  }
-  const where = options.snapshot
-    ? `snapshot ${options.snapshot} does not have`
-    : `no snapshot in ${repository.target.shown} has`;
-  throw new AgentError('not-found', `${where} ${wanted.text}`);
+  const outcome = { value: { restored: results }, text: '' };
+  if (damages.length === 0) return { ...outcome, lacks: lacking.join('; ') || null };
+  const hint = scope.isExact && 'without --snapshot, other snapshots stand in for what is lost';
+  const reasons = [...damages, firstOf(faultsOf(contents.repository), 3), ...lacking, hint];
+  return { ...outcome, lacks: reasons.filter(Boolean).join('; '), code: 'damaged' };
 }
 
 export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
   const all = (options.only as string[]).map(wantedOf);
-  return withRepository(options, io, (unlocked) =>
-    withAgentClient(options, io, async (client) => {
-      const restored = [];
-      const lacking: string[] = [];
-      for (const wanted of all) {
-        const { snapshot, notes, lacks, ...one } = await restoreOne(unlocked, client, wanted, {
-          options,
-          io,
-        });
-        // What is done is shown at once, since a later one may fail.
-        if (!options.json)
-          io.out(`${one.only} from ${snapshotText(snapshot)} ${notes.join(`\n${one.only} `)}\n`);
-        restored.push({ ...one, snapshot: snapshot.manifest.id });
-        if (lacks !== undefined) lacking.push(lacks);
-      }
-      return { value: { restored }, text: '', lacks: lacking.join('; ') || null };
-    }),
+  return withRestoring(options, io, (restoring) =>
+    withAgentClient(options, io, (client) => restoreAll(restoring, client, all)),
   );
 }

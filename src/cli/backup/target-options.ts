@@ -1,11 +1,10 @@
-/** What the commands on a target share: its passphrase, and the choice of a snapshot. */
+/** What the commands on a target share: its passphrase, and the words for a snapshot. */
 import { join } from 'node:path';
 import { fittingPassphrase, openRepository, type Repository } from '../../backup/repository.ts';
-import { isComplete, type Manifest, type Snapshot, snapshotsIn } from '../../backup/snapshots.ts';
+import { isComplete, type Manifest, pinsLacking, type Snapshot } from '../../backup/snapshots.ts';
 import type { Target } from '../../backup/targets/api.ts';
 import { openTarget } from '../../backup/targets/open-target.ts';
 import { type Workspace, withWorkspace } from '../../backup/workspace.ts';
-import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client } from '../../client/index.ts';
 import { isName } from '../../content/formats/name-reference.ts';
@@ -95,29 +94,10 @@ export function onlyNamesOf({ only }: Options): string[] | null {
   return [...new Set(names)];
 }
 
-/** The one of `--snapshot`, or else all, newest first. */
-export async function* candidateSnapshots(
-  repository: Repository,
-  { snapshot: id }: Options,
-  io: Io,
-): AsyncGenerator<Snapshot> {
-  const generations = repository.generations.map((generation) => ({
-    ...generation,
-    snapshots: generation.snapshots.filter((one) => id === undefined || one === id),
-  }));
-  if (generations.every(({ snapshots }) => snapshots.length === 0)) {
-    const which = id === undefined ? 'yet' : `${id}; 'bellwether backup ls' lists them`;
-    throw new AgentError('not-found', `${repository.target.shown} has no snapshot ${which}`);
-  }
-  yield* snapshotsIn(repository, generations, (problem) => {
-    if (id !== undefined) throw new AgentError('damaged', problem);
-    io.err(`bellwether: a snapshot is skipped: ${problem}\n`);
-  });
-}
-
 /** Why a snapshot is incomplete, or null. */
 export function lackOf(manifest: Manifest): string | null {
-  const { pinsMissing, linearizable } = manifest;
+  const { linearizable } = manifest;
+  const pinsMissing = pinsLacking(manifest);
   const keys = keyListText(manifest.keysLeftOut, manifest.s3KeysLeftOut);
   const lacks = [
     pinsMissing.length > 0 &&
@@ -129,36 +109,15 @@ export function lackOf(manifest: Manifest): string | null {
   return lacks.filter(Boolean).join('; ') || null;
 }
 
-/**
- * The newest snapshot of the whole cluster, or else the newest of some names. If it is incomplete,
- * the user is told of the last complete one.
- */
-export async function snapshotOfCluster(
-  repository: Repository,
-  options: Options,
-  io: Io,
-): Promise<Snapshot> {
-  let newest: Snapshot | undefined;
-  let limited: Snapshot | undefined;
-  for await (const snapshot of candidateSnapshots(repository, options, io)) {
-    const { manifest } = snapshot;
-    if (manifest.only !== null) {
-      limited ??= snapshot;
-      continue;
-    }
-    newest ??= snapshot;
-    if (!isComplete(manifest)) continue;
-    if (newest !== snapshot)
-      io.err(
-        `bellwether: the newest snapshot is incomplete: ${lackOf(newest.manifest)}. ` +
-          `To take the last complete one, of ${manifest.createdAt}, ` +
-          `give --snapshot ${manifest.id}\n`,
-      );
-    break;
-  }
-  const chosen = newest ?? limited;
-  if (chosen !== undefined) return chosen;
-  throw new AgentError('damaged', `no snapshot in ${repository.target.shown} can be read`);
+/** null if the first of these snapshots is complete. */
+export function incompleteText(snapshots: readonly Snapshot[]): string | null {
+  const lack = snapshots[0] && lackOf(snapshots[0].manifest);
+  if (!lack) return null;
+  const last = snapshots.find(({ manifest }) => isComplete(manifest))?.manifest;
+  const other = last
+    ? `To take the last complete one, of ${last.createdAt}, give --snapshot ${last.id}`
+    : 'No earlier one is complete';
+  return `the newest snapshot is incomplete: ${lack}. ${other}`;
 }
 
 export const snapshotText = ({ manifest }: Snapshot): string =>

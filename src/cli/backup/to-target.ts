@@ -1,25 +1,57 @@
-/** `backup --to TARGET`. Only a complete snapshot is recorded in the cluster. */
-
+/**
+ * `backup --to TARGET`. Only a complete snapshot is recorded in the cluster. If `prune` has asked
+ * for a new generation, a second run begins it, after the night's changes are safe in the old one.
+ */
+import { readHistory } from '../../backup/history.ts';
+import { isDamage, lacksOf } from '../../backup/lacks.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
-import { claimRepository, reopenRepository } from '../../backup/repository.ts';
+import {
+  claimRepository,
+  openRepository,
+  type Repository,
+  reopenRepository,
+} from '../../backup/repository.ts';
+import { scopeOfAll } from '../../backup/saved-states.ts';
 import { isComplete } from '../../backup/snapshots.ts';
-import { errorText } from '../../base/error.ts';
+import { withContents } from '../../backup/stored-dags.ts';
+import { AgentError, errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
+import type { Client } from '../../client/index.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
+import { firstOf } from '../table.ts';
 import { withClusterSource } from './cluster-source.ts';
 import type { Options } from './file-backup.ts';
-import { lackOf, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
+import { damageText, recordCondition } from './target-contents.ts';
+import { lackOf, type Opened, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
-function outcomeOf(
-  target: string,
-  { manifest, generation, sentBlocks, problems }: MadeSnapshot,
-): Outcome {
-  const { id, createdAt, names, pins, sentBytes, only, pinsMissing, keysLeftOut } = manifest;
-  const complete = isComplete(manifest);
+const pinsShownMax = 10;
+
+interface Run extends Opened {
+  readonly client: Client;
+  readonly io: Io;
+  readonly only: string[] | null;
+  readonly open: () => Promise<Repository>;
+}
+
+interface Recorded extends MadeSnapshot {
+  readonly lacks: string | null;
+}
+
+const isFullTarget = (thrown: unknown): thrown is AgentError =>
+  thrown instanceof AgentError && thrown.code === 'disk-full';
+
+function outcomeOf(target: string, made: Recorded): Outcome {
+  const { manifest, generation, sentBlocks, problems, warnings, lacks } = made;
+  const { id, createdAt, names, pins, sentBytes, only, pinsMissing, pinsExcused } = manifest;
+  const excused =
+    `left out ${plural(pinsExcused.length, 'pin')} that the cluster never had whole, or ` +
+    `has lost as an earlier version: ${firstOf(pinsExcused, pinsShownMax)}\n`;
   const text =
-    problems.map((problem) => `${problem}; what is still pinned of it was sent again\n`).join('') +
+    problems.map((problem) => `${problem}\n`).join('') +
+    warnings.map((warning) => `warning: ${warning}\n`).join('') +
+    (pinsExcused.length > 0 ? excused : '') +
     `snapshot ${id} is in ${target}, generation ${generation}\n` +
     `${only === null ? '' : 'only '}${plural(names, 'name')} and ${plural(pins, 'pin')}; ` +
     `sent ${sizeOf(sentBytes)}, with ${plural(sentBlocks, 'new block')}\n`;
@@ -31,51 +63,115 @@ function outcomeOf(
       generation,
       createdAt,
       only,
-      complete,
+      complete: isComplete(manifest),
       ...counts,
       pinsMissing,
-      keysLeftOut,
+      pinsExcused,
+      keysLeftOut: manifest.keysLeftOut,
       s3KeysLeftOut: manifest.s3KeysLeftOut,
       problems,
+      warnings,
     },
     text,
-    lacks: complete ? null : `the snapshot is incomplete: ${lackOf(manifest)}. The rest is in it`,
+    lacks,
   };
+}
+
+/** Damage to what the cluster still needs, which a limited or incomplete run may leave. */
+async function damageLeft(
+  { target, passphrase, workspace }: Run,
+  made: MadeSnapshot,
+): Promise<string[]> {
+  const { manifest, hasMarks, unhealed } = made;
+  if (!hasMarks || (manifest.only === null && isComplete(manifest))) return [...unhealed];
+  const history = await readHistory(await openRepository(target, passphrase), workspace.folder);
+  const scope = scopeOfAll(history);
+  const lacks = scope ? await withContents(history, workspace, (one) => lacksOf(one, scope)) : [];
+  return [...unhealed, ...lacks.filter(isDamage).map(({ what }) => `${what} has lost blocks`)];
+}
+
+function send(run: Run, open: Run['open'], isNewGeneration: boolean): Promise<MadeSnapshot> {
+  const { client, passphrase, only, workspace, io, target } = run;
+  let progress: Progress | undefined;
+  return withClusterSource(client, passphrase, (source) =>
+    makeSnapshot(open, source, {
+      only,
+      isNewGeneration,
+      workspace,
+      onBegin: (bytes, sent) => {
+        const figuresOf = (done: number): string =>
+          `${Math.floor((100 * done) / Math.max(1, bytes, done))}%, ${sizeOf(sent.bytes)} sent`;
+        progress = createProgressBar(io, target.shown, bytes, figuresOf);
+        return progress.add;
+      },
+    }),
+  ).finally(() => progress?.end());
+}
+
+/** Resolves with the reason why the snapshot is not recorded, or null. */
+async function record(
+  { client, only }: Run,
+  { manifest }: MadeSnapshot,
+  tookMs: number,
+): Promise<string | null> {
+  if (!isComplete(manifest))
+    return `the snapshot is incomplete: ${lackOf(manifest)}. The rest is in it`;
+  return client.recordBackup({ body: { snapshot: manifest.id, tookMs, only } }).then(
+    () => null,
+    (thrown: unknown) => `the snapshot is complete, but was not recorded: ${errorText(thrown)}`,
+  );
+}
+
+async function sendAndRecord(run: Run, isNewGeneration: boolean): Promise<Recorded> {
+  let opening: Promise<Repository> | undefined;
+  function open(): Promise<Repository> {
+    opening ??= run.open();
+    return opening;
+  }
+  const begunMs = performance.now();
+  const made = await send(run, open, isNewGeneration).catch(async (thrown: unknown) => {
+    if (isFullTarget(thrown))
+      await recordCondition(run.client, await open(), { shortage: `${run.target.shown} is full` });
+    throw thrown;
+  });
+  const lacks = await record(run, made, Math.round(performance.now() - begunMs));
+  const repository = await open();
+  const left = await damageLeft(run, made);
+  const damage = left.length === 0 ? null : damageText(repository, left);
+  const { shortage } = made.room;
+  // Without a leader, this would only wait for its timeout.
+  if (made.manifest.linearizable)
+    await recordCondition(run.client, repository, { damage, shortage });
+  return { ...made, lacks, warnings: [...made.warnings, damage ?? [], shortage ?? []].flat() };
+}
+
+async function renew(run: Run, first: Recorded): Promise<Recorded> {
+  try {
+    const second = await sendAndRecord(run, true);
+    return { ...second, problems: [...first.problems, ...second.problems] };
+  } catch (thrown) {
+    if (!isFullTarget(thrown)) throw thrown;
+    return { ...first, warnings: [...first.warnings, thrown.message] };
+  }
 }
 
 export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
   const only = onlyNamesOf(options);
-  return withTarget(options, io, ({ target, passphrase, workspace }) =>
+  return withTarget(options, io, (opened) =>
     withAgentClient(options, io, async (client) => {
+      const { target, passphrase } = opened;
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       const opener = options.existing ? reopenRepository : claimRepository;
-      const open = () => opener(target, { passphrase, clusterId });
-      const begunMs = performance.now();
-      let progress: Progress | undefined;
-      const made = await withClusterSource(client, passphrase, (source) =>
-        makeSnapshot(open, source, {
-          only,
-          isNewGeneration: options.newGeneration === true,
-          workspace,
-          onBegin: (bytes, sent) => {
-            const figuresOf = (done: number): string =>
-              `${Math.floor((100 * done) / Math.max(1, bytes, done))}%, ${sizeOf(sent.bytes)} sent`;
-            progress = createProgressBar(io, target.shown, bytes, figuresOf);
-            return progress.add;
-          },
-        }),
-      ).finally(() => progress?.end());
-      const tookMs = Math.round(performance.now() - begunMs);
-      const outcome = outcomeOf(target.shown, made);
-      if (!isComplete(made.manifest)) return outcome;
-      return client.recordBackup({ body: { snapshot: made.manifest.id, tookMs, only } }).then(
-        () => outcome,
-        (thrown: unknown) => ({
-          ...outcome,
-          lacks: `the snapshot is complete, but was not recorded: ${errorText(thrown)}`,
-        }),
-      );
+      const run: Run = {
+        ...opened,
+        client,
+        io,
+        only,
+        open: () => opener(target, { passphrase, clusterId }),
+      };
+      const first = await sendAndRecord(run, options.newGeneration === true);
+      return outcomeOf(target.shown, first.room.isRenewalDue ? await renew(run, first) : first);
     }),
   );
 }

@@ -1,28 +1,28 @@
 /** Sends DAGs from a snapshot to the running cluster as one CAR, with a progress bar. */
+
 import type { CID } from 'multiformats/cid';
-import type { StoredDags } from '../../backup/stored-dags.ts';
+import { faultsOf } from '../../backup/damage.ts';
+import type { Contents, MadeBlocks } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Upload } from '../../client/index.ts';
 import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
+import { firstOf } from '../table.ts';
 
 /** Small blocks are joined up to this size. */
 const partBytesMin = 256 * 1024;
 
 export interface Dags {
   readonly roots: readonly CID[];
-  /** New folders around the one root, from the inside out. The last is the root of the CAR. */
-  readonly folders?: readonly Block[];
+  readonly made?: MadeBlocks;
   /** For the bar and for errors. */
   readonly shown: string;
 }
 
 export type SendCar<T> = (car: { readonly body: Upload; readonly bytes: number }) => Promise<T>;
 
-async function* partsOf(
-  blocks: AsyncIterable<Block> | Iterable<Block>,
-): AsyncGenerator<Uint8Array> {
+async function* partsOf(blocks: AsyncIterable<Block>): AsyncGenerator<Uint8Array> {
   let part: Uint8Array[] = [];
   let partBytes = 0;
   for await (const { cid, bytes } of blocks) {
@@ -40,14 +40,14 @@ async function* partsOf(
 
 /** Throws `damaged` if the target lacks a block. The agent then keeps nothing of the CAR. */
 export async function uploadDags<T>(
-  dags: StoredDags,
-  { roots, folders = [], shown }: Dags,
+  { dags, repository }: Contents,
+  { roots, made, shown }: Dags,
   io: Io,
   send: SendCar<T>,
 ): Promise<T> {
-  const { bytes, blocks, isWhole } = await dags.select(roots);
+  const { bytes, blocks, isWhole } = await dags.select(roots, made);
   const loss = (): AgentError => {
-    const why = dags.problems().join('; ') || 'some were missing when the snapshot was made';
+    const why = firstOf(faultsOf(repository), 3) || 'no backup has saved them';
     return new AgentError('damaged', `the backup lacks blocks of ${shown}: ${why}`);
   };
   if (!isWhole()) throw loss();
@@ -56,10 +56,8 @@ export async function uploadDags<T>(
   let failure: unknown;
   async function* body(): AsyncGenerator<Uint8Array> {
     try {
-      const top = folders.at(-1);
-      yield carHeader(top ? [top.cid] : roots);
+      yield carHeader(roots);
       yield* partsOf(blocks(progress.add));
-      yield* partsOf(folders);
     } catch (thrown) {
       if (thrown instanceof AgentError) failure = thrown;
       throw thrown;

@@ -26,6 +26,8 @@ const backupFlags = [
   'at',
   'keepFor',
   'remove',
+  'dryRun',
+  'yes',
 ];
 const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks', 'yes'];
 
@@ -70,7 +72,11 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
     takes('schedule', 'to', 'only', 'limitRate', 'at', 'keepFor');
     return (await import('../backup/schedule.ts')).installSchedule(options, io);
   }
-  const isInspection = first === 'ls' || first === 'verify' || first === 'prune';
+  if (words.join() === 'prune' && options.from !== undefined) {
+    takes('prune', 'from', 'keepFor', 'dryRun', 'yes');
+    return (await import('../backup/prune-target.ts')).pruneTarget(options, io);
+  }
+  const isInspection = first === 'ls' || first === 'verify';
   if (isInspection && options.from !== undefined && second === undefined) {
     takes(first, 'from');
     return (await import('../backup/inspect-target.ts')).inspections[first](options, io);
@@ -123,14 +129,17 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       'with --to: send at most this much a second, such as 20MB',
       bytesPerSecond,
     )
-    .option(
-      '--new-generation',
-      'with --to: send everything again, so that `prune` can delete the older sets',
-    )
-    .option('--existing', 'with --to: fail if the target is empty, as when its disk is not mounted')
+    .option('--new-generation', 'with --to: send everything again')
+    .option('--existing', 'with --to: fail if the target is empty or unmounted')
     .option('--at <time>', 'for `schedule`: local time (default: 02:20)')
-    .option('--keep-for <duration>', 'for `schedule`: prune older snapshots', durationMsOrNever)
     .option('--remove', 'for `schedule`: end the job and backup-stale')
+    .option(
+      '--keep-for <duration>',
+      'for `prune` and `schedule`: delete older snapshots',
+      durationMsOrNever,
+    )
+    .option('--dry-run', 'for `prune`: delete nothing')
+    .option('--yes', "for `prune`: delete a name's last snapshot")
     .option('--with-blocks', 'for a file: include the blocks of all pins, and fetch missing ones')
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',
@@ -151,7 +160,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       repeated,
     )
     .option('--yes', 'with --only: confirm, although a name that was private is public now')
-    .option('--missing', 'send the running cluster the content of all its pins that have no copy')
+    .option('--missing', 'send the running cluster its pins that have no copy')
     .option('--name <name>', 'name of the first master (default: the node that made the backup)')
     .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')
     .description('create the first master of a new cluster from a backup, or bring content back')

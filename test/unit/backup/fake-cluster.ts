@@ -1,31 +1,50 @@
 /** A catalog and blocks in memory as the source of backups, and a target in a scratch folder. */
+
 import { hash } from 'node:crypto';
-import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
+import { createReadStream, globSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { encode } from '@ipld/dag-cbor';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { onTestFinished } from 'vitest';
+import { faultsOf } from '../../../src/backup/damage.ts';
+import { readHistory } from '../../../src/backup/history.ts';
 import { type BackupSource, makeSnapshot } from '../../../src/backup/make-snapshot.ts';
 import { claimRepository, openRepository } from '../../../src/backup/repository.ts';
-import { readList, snapshotsIn } from '../../../src/backup/snapshots.ts';
-import { withStoredDags } from '../../../src/backup/stored-dags.ts';
+import { readList } from '../../../src/backup/snapshot-files.ts';
+import { withContents } from '../../../src/backup/stored-dags.ts';
 import type { Target } from '../../../src/backup/targets/api.ts';
 import { openTarget } from '../../../src/backup/targets/open-target.ts';
 import { withWorkspace } from '../../../src/backup/workspace.ts';
 import { present } from '../../../src/base/assert.ts';
+import { AgentError } from '../../../src/base/error.ts';
+import { namesGet, settingsDefault, writeName } from '../../../src/catalog/names.ts';
 import { carHeader, readCar, sectionHead } from '../../../src/content/formats/car-file.ts';
 import { dagCborCode, rawCode } from '../../../src/content/formats/cid-text.ts';
+import { cidOfWalkKey } from '../../../src/content/formats/dag-walk.ts';
+import {
+  createFolderBlocks,
+  type Linked,
+} from '../../../src/content/formats/tree-edit/folder-blocks.ts';
+import { emptyFolder, replaceEntries } from '../../../src/content/formats/tree-edit/folders.ts';
 import { encodeBackup } from '../../../src/store/backup-file.ts';
 import { writeSnapshot } from '../../../src/store/snapshot-file.ts';
+import { createMutex } from '../../../src/system/mutex.ts';
 import { bytesOf } from '../../conformance/content.ts';
+import { filesBelow } from '../../e2e/shared/backup-target.ts';
 import { clusterId, configurationOf, epoch } from '../../formats/samples.ts';
-import { createBench, pin } from '../catalog/log-writer.ts';
+import { createBench, pin, put as putRow } from '../catalog/log-writer.ts';
+import { scratchHome } from '../cli/command-line.ts';
 
 export const passphrase = Buffer.from('correct horse battery');
 /** A cheap key, so that a test can open its target many times. */
 export const owner = { passphrase, clusterId, workFactor: 2 };
+
+export const dayMs = 86_400_000;
+
+/** The CIDs of files by their paths. */
+export type Files = Readonly<Record<string, string>>;
 
 export async function fakeCluster() {
   const scratch = mkdtempSync(join(tmpdir(), 'bellwether-backups-'));
@@ -35,7 +54,10 @@ export async function fakeCluster() {
   const bench = createBench();
   const blocks = new Map<string, Uint8Array>();
   const asked: string[] = [];
-  let nights = 0;
+  /** Each run adds a day. */
+  const clock = { wallMs: Date.UTC(2020, 0, 0) };
+  const { write, run } = scratchHome();
+  const keyFile = write('key', passphrase);
 
   function put(code: number, bytes: Uint8Array): CID {
     const cid = CID.createV1(code, create(0x12, hash('sha256', bytes, 'buffer')));
@@ -44,7 +66,7 @@ export async function fakeCluster() {
   }
 
   const source: BackupSource = {
-    hold: async () => undefined,
+    hold: async () => void bench.run(putRow('hold', {})),
     mayPass: () => false,
     async backupFile() {
       const index = bench.catalog.appliedIndex();
@@ -58,11 +80,11 @@ export async function fakeCluster() {
         configuration: configurationOf(peerId),
         configurationIndex: 1,
       };
-      nights += 1;
+      clock.wallMs += dayMs;
       const header = {
         format: 'bellwether-backup',
         version: 1,
-        createdAt: new Date(Date.UTC(2030, 0, nights)).toISOString(),
+        createdAt: new Date(clock.wallMs).toISOString(),
         software: '0',
         clusterId,
         epoch,
@@ -87,7 +109,64 @@ export async function fakeCluster() {
 
   const open = () => openRepository(target, passphrase);
 
+  const load = async (cid: CID) => present(blocks.get(`${cid}`), 'a block');
+  const unpin = (root: CID | string) =>
+    bench.run({ type: 'pin.rm', cid: `${root}`, expectedVersion: null });
+
+  async function folderOf(files: Files): Promise<Linked> {
+    const entries = new Map<string, Linked>();
+    for (const [name, below] of Map.groupBy(Object.entries(files), ([path]) =>
+      path.replace(/\/.*/, ''),
+    )) {
+      const file = files[name];
+      const inner = Object.fromEntries(
+        below.map(([path, cid]) => [path.slice(name.length + 1), cid]),
+      );
+      entries.set(name, file ? { cid: CID.parse(file), size: 1 } : await folderOf(inner));
+    }
+    const folders = createFolderBlocks(load);
+    const made = await replaceEntries(folders, emptyFolder, entries);
+    for (const [key, bytes] of folders.written) blocks.set(`${cidOfWalkKey(key)}`, bytes);
+    return made;
+  }
+
+  /** The name keeps only the `earlier` versions, and null removes it. Resolves with its CID. */
+  async function setName(
+    name: string,
+    files: Files | null,
+    earlier: string[] = [],
+  ): Promise<string> {
+    const old = namesGet(bench.db, { name });
+    const cid = files ? `${(await folderOf(files)).cid}` : '';
+    for (const one of old?.versions ?? []) if (!earlier.includes(one.cid)) unpin(one.cid);
+    if (files) bench.run(pin(cid));
+    for (const command of writeName(
+      name,
+      old,
+      files && {
+        versions: [cid, ...earlier].map((one) => ({ cid: one })),
+        settings: settingsDefault,
+      },
+    ))
+      bench.run(command);
+    return cid;
+  }
+
+  const cli = (...words: string[]) =>
+    run([...words, '--from', folder, '--key-file', keyFile], {
+      XDG_CACHE_HOME: mkdtempSync(join(scratch, 'cold-')),
+    });
+
   return {
+    clock,
+    setName,
+    /** Runs a command on the target, without a cache. */
+    cli,
+    async json(...words: string[]) {
+      const { code, out, err } = await cli(...words, '--json');
+      return { ...JSON.parse(out), exit: code, err };
+    },
+    file: (seed: number, length = 30_000): string => `${put(rawCode, bytesOf(seed, length))}`,
     scratch,
     folder,
     target,
@@ -101,14 +180,20 @@ export async function fakeCluster() {
     pin: (...roots: CID[]): void => {
       for (const root of roots) bench.run(pin(`${root}`));
     },
-    unpin: (root: CID) => bench.run({ type: 'pin.rm', cid: `${root}`, expectedVersion: null }),
+    unpin,
     /** A pack takes four leaves of the usual size. */
     backUp: (
-      how: { to?: Target; from?: BackupSource; isNewGeneration?: boolean; packBytes?: number } = {},
+      how: {
+        to?: Target;
+        from?: BackupSource;
+        isNewGeneration?: boolean;
+        packBytes?: number;
+        only?: string[] | null;
+      } = {},
     ) =>
       withWorkspace(join(scratch, 'cache'), async (workspace) =>
         makeSnapshot(() => claimRepository(how.to ?? target, owner), how.from ?? source, {
-          only: null,
+          only: how.only ?? null,
           isNewGeneration: how.isNewGeneration ?? false,
           workspace,
           onBegin: () => () => undefined,
@@ -119,19 +204,17 @@ export async function fakeCluster() {
     restore: (from = target) =>
       withWorkspace(null, async (workspace) => {
         const repository = await openRepository(from, passphrase);
-        const [newest] = await Array.fromAsync(
-          snapshotsIn(repository, repository.generations, () => undefined),
-        );
-        const snapshot = present(newest, 'a snapshot');
-        const listed = await Array.fromAsync(readList(repository, snapshot));
-        return withStoredDags(repository, snapshot, workspace, async (dags) => {
+        const history = await readHistory(repository, workspace.folder);
+        const snapshot = present(history.snapshots[0], 'a snapshot');
+        const listed = await Array.fromAsync(readList(history, snapshot));
+        return withContents(history, workspace, async ({ dags }) => {
           const wanted = listed.map(({ cid }) => CID.parse(cid));
           const selected = (await dags.select(wanted)).blocks(() => undefined);
           const { roots } = await readCar(
             { roots: wanted, blocks: selected },
             async () => undefined,
           );
-          return { roots: [...roots].sort(), problems: dags.problems() };
+          return { roots: [...roots].sort(), problems: faultsOf(repository) };
         });
       }),
   };
@@ -145,8 +228,24 @@ export type Fake = Awaited<ReturnType<typeof fakeCluster>>;
 export const treeOf = ({ node, leaf }: Fake, seed: number) =>
   node(...[0, 10].map((at) => node(...[1, 2, 3].map((one) => leaf(seed + at + one)))));
 
-export const verifyOptionsOf = ({ scratch }: Fake) => ({
-  passphrase,
-  folder: scratch,
-  onProgress: () => undefined,
-});
+/** The paths of a generation's packs, the largest first. Those of spares are small. */
+export const packsOf = ({ folder }: Pick<Fake, 'folder'>, generation = 1): string[] =>
+  globSync(join(folder, `g${generation}/packs/*`)).sort(
+    (a, b) => statSync(b).size - statSync(a).size,
+  );
+
+export const bytesIn = (folder: string): number =>
+  filesBelow(folder).reduce((sum, path) => sum + statSync(join(folder, path)).size, 0);
+
+/** The target on a disk of this size. */
+export function onDiskOf({ target, folder }: Fake, capacity: number): Target {
+  const freeBytes = async () => capacity - bytesIn(folder);
+  const inTurn = createMutex();
+  const put: Target['put'] = (path, open) =>
+    inTurn(async () => {
+      const bytes = Buffer.concat(await Array.fromAsync(open()));
+      if (bytes.length > (await freeBytes())) throw new AgentError('disk-full', 'it is full');
+      await target.put(path, () => [bytes]);
+    });
+  return { ...target, freeBytes, put };
+}

@@ -21,20 +21,23 @@ test.each(['is lost', 'lands'])(
       rmSync(fake.folder, { recursive: true });
       cpSync(saved, fake.folder, { recursive: true });
       let writes = 0;
+      let hasList = false;
       const put: Target['put'] = async (path, open) => {
         const number = ++writes;
-        if (number < last || (number === last && how === 'lands'))
+        if (number < last || (number === last && how === 'lands')) {
           await fake.target.put(path, open);
+          hasList ||= path.endsWith('.list.age');
+        }
         isOver ||= path.includes('/snapshots/') && path.endsWith('.json.age');
         if (number >= last) throw new Error('killed');
       };
       await expect(fake.backUp({ to: { ...fake.target, put } })).rejects.toThrow('killed');
-      const whole = isOver && how === 'lands' ? textsOf(first, second) : textsOf(first);
+      const whole = hasList ? textsOf(first, second) : textsOf(first);
       expect((await fake.restore()).roots).toEqual(whole);
       resent.push((await fake.backUp()).sentBlocks);
       expect((await fake.restore()).roots).toEqual(textsOf(first, second));
     }
-    // Two packs with their indexes, and the three files of the snapshot.
-    expect([resent.length, resent[0], resent.at(-1)]).toEqual([7, 10, 0]);
+    // Two packs and their spares with the indexes, and the four files of the snapshot.
+    expect([resent.length, resent[0], resent.at(-1)]).toEqual([12, 10, 0]);
   },
 );

@@ -8,7 +8,7 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkPack } from '../../../src/backup/pack-check.ts';
 import {
@@ -23,7 +23,7 @@ import { present } from '../../../src/base/assert.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { filesBelow, flipByte } from '../../e2e/shared/backup-target.ts';
 import { needs } from '../../machine.ts';
-import { fakeCluster, owner, textsOf, treeOf } from './fake-cluster.ts';
+import { fakeCluster, owner, packsOf, textsOf, treeOf } from './fake-cluster.ts';
 
 test('a run reads only the changed path, and stores a shared block once', async () => {
   const fake = await fakeCluster();
@@ -68,7 +68,10 @@ test.each([
       roots: textsOf(other),
       problems: [expect.stringContaining(pack)],
     });
-    expect((await fake.backUp()).sentBlocks).toBe(6);
+    expect(await fake.backUp()).toMatchObject({
+      sentBlocks: 6,
+      problems: [expect.stringContaining(pack)],
+    });
     expect((await fake.restore()).roots).toEqual(textsOf(top, other));
     expect((await fake.backUp()).sentBlocks).toBe(0);
   },
@@ -79,7 +82,7 @@ test('the sample finds a flipped bit, and the same run replaces the pack', async
   const root = fake.node(fake.leaf(1), fake.leaf(2));
   fake.pin(root);
   await fake.backUp();
-  const [pack = ''] = readdirSync(join(fake.folder, 'g1/packs'));
+  const pack = basename(packsOf(fake)[0] ?? '');
   flipByte(join(fake.folder, 'g1/packs', pack), 5000);
   expect(await fake.backUp()).toMatchObject({
     sentBlocks: 3,
@@ -223,7 +226,7 @@ test('a restore reads the leaves once, and a sample reads only a part of its pac
   readBytes = 0;
   const repository = { ...(await fake.open()), target };
   const generation = present(repository.generations[0], 'a generation');
-  const [pack = ''] = generation.indexed;
+  const pack = basename(packsOf(fake)[0] ?? '', '.car.age');
   expect(await checkPack(repository, generation, pack, { sampleBytes: 100_000 })).toBeNull();
   expect(readBytes).toBeGreaterThan(90_000);
   expect(readBytes).toBeLessThan(400_000);

@@ -1,0 +1,149 @@
+/**
+ * All snapshots of a target, in the order of the cluster's log. Their ids and dates come from a
+ * clock, and order only those of one position.
+ */
+import { type BackupHeader, headerOf } from '../store/backup-file.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
+import { inLanes } from './lanes.ts';
+import type { Generation, PackId, SnapshotId } from './layout.ts';
+import type { ListFacts } from './list-catalog.ts';
+import { nullIfLost, type Repository, readEncryptedJson } from './repository.ts';
+import {
+  type FileDeps,
+  noteLoss,
+  pathOf,
+  readPart,
+  remakeList,
+  type SnapshotPlace,
+  storedList,
+} from './snapshot-files.ts';
+import { type Manifest, manifestSchema, type Snapshot } from './snapshots.ts';
+import { ArchivedError } from './targets/api.ts';
+
+const readsAtOnce = 8;
+
+type Position = NonNullable<Manifest['position']>;
+
+export interface History extends FileDeps {
+  /** Newest first. Their manifests list no packs. */
+  readonly snapshots: readonly Snapshot[];
+  /** Those that are archived, or have lost both the manifest and the catalog. */
+  readonly unread: readonly SnapshotPlace[];
+  /** The packs that an index or a manifest tells of. */
+  packsOf(generation: Generation): PackId[];
+}
+
+const positionOf = ({ epochNumber, meta }: BackupHeader): Position => ({
+  epochNumber,
+  index: meta.index,
+});
+
+/** A manifest, as far as the catalog tells. */
+export function manifestOf(
+  id: SnapshotId,
+  facts: ListFacts,
+  only: readonly string[] | null,
+): Manifest {
+  const { header, names, pins, s3KeysLeftOut } = facts;
+  return {
+    id,
+    createdAt: header.createdAt,
+    node: header.node.name,
+    position: positionOf(header),
+    only: only && [...only],
+    names,
+    pins,
+    sentBytes: 0,
+    linearizable: header.linearizable,
+    pinsMissing: [],
+    pinsExcused: [],
+    keysLeftOut: [...facts.keysLeftOut],
+    s3KeysLeftOut,
+    packs: [],
+  };
+}
+
+/** A list that is shorter than the catalog shows that the snapshot was limited. */
+async function remakeManifest(deps: FileDeps, place: SnapshotPlace): Promise<Manifest> {
+  const { id } = place.manifest;
+  const whole = await remakeList(deps, place, null);
+  const names: string[] = [];
+  let pins = 0;
+  try {
+    for await (const entry of storedList(deps.repository, place))
+      if (entry.type === 'name') names.push(entry.name);
+      else pins += Number(!isPackPin(entry));
+  } catch (thrown) {
+    noteLoss(place, 'list', thrown);
+    return manifestOf(id, whole, null);
+  }
+  if (names.length === whole.names && pins === whole.pins) return manifestOf(id, whole, null);
+  return manifestOf(id, await remakeList(deps, place, names), names);
+}
+
+function nullIfArchived(thrown: unknown): null {
+  if (thrown instanceof ArchivedError) return null;
+  throw thrown;
+}
+
+export async function readManifest(deps: FileDeps, place: SnapshotPlace): Promise<Manifest | null> {
+  const schema = manifestSchema.refine(({ id }) => id === place.manifest.id, 'It has another id');
+  try {
+    return await readEncryptedJson(deps.repository, pathOf(place, 'manifest'), schema);
+  } catch (thrown) {
+    noteLoss(place, 'manifest', thrown);
+    return remakeManifest(deps, place).catch(nullIfLost);
+  }
+}
+
+const positionInCatalog = (
+  repository: Repository,
+  place: SnapshotPlace,
+): Promise<Position | null> =>
+  headerOf(readPart(repository, place, 'catalog'), pathOf(place, 'catalog'))
+    .then(positionOf, (thrown: unknown) => noteLoss(place, 'catalog', thrown))
+    .catch(nullIfArchived);
+
+interface Found {
+  readonly snapshot: Snapshot;
+  readonly position: Position | null;
+}
+
+/** `found` is in the order of the ids. One whose position is lost stays behind its neighbour. */
+function newestFirst(found: readonly Found[]): Snapshot[] {
+  let last: Position = { epochNumber: 0, index: 0 };
+  const placed = found.map(({ snapshot, position }) => {
+    last = position ?? last;
+    return { snapshot, ...last };
+  });
+  placed.sort((a, b) => a.epochNumber - b.epochNumber || a.index - b.index);
+  return placed.map(({ snapshot }) => snapshot).reverse();
+}
+
+export async function readHistory(repository: Repository, folder: string): Promise<History> {
+  const { generations } = repository;
+  const places = generations.flatMap((generation) =>
+    generation.snapshots.map((id): SnapshotPlace => ({ generation, manifest: { id } })),
+  );
+  const packs = new Map(generations.map((one) => [one, new Set(one.indexed)]));
+  const found = new Map<SnapshotPlace, Found>();
+  await inLanes(places, readsAtOnce, async (place) => {
+    const { generation } = place;
+    const manifest = await readManifest({ repository, folder }, place).catch(nullIfArchived);
+    if (manifest === null) return;
+    for (const pack of manifest.packs.splice(0)) packs.get(generation)?.add(pack);
+    const position = manifest.position ?? (await positionInCatalog(repository, place));
+    found.set(place, { snapshot: { generation, manifest }, position });
+  });
+  return {
+    repository,
+    folder,
+    snapshots: newestFirst(places.flatMap((place) => found.get(place) ?? [])),
+    unread: places.filter((place) => !found.has(place)),
+    packsOf: (generation) => [...(packs.get(generation) ?? [])],
+  };
+}
+
+/** The unread snapshots that may be newer than all others. Only their ids can tell. */
+export const unreadNewer = ({ snapshots, unread }: History): SnapshotId[] =>
+  unread.map(({ manifest }) => manifest.id).filter((id) => id > (snapshots[0]?.manifest.id ?? ''));

@@ -1,0 +1,211 @@
+/**
+ * Decides what `prune` deletes: expired snapshots, and the generations that nothing relies on any
+ * more. Whatever their age, the snapshots and blocks from which an existing name or pin would be
+ * restored stay. Before a generation goes, those that stay are read back.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { wantedCid } from '../content/formats/cid-text.ts';
+import { lostPartsOf, noteSnapshotFaults } from './damage.ts';
+import { type History, unreadNewer } from './history.ts';
+import { lacksOf } from './lacks.ts';
+import { currentOf, type Generation } from './layout.ts';
+import { nullIfLost } from './repository.ts';
+import { agesOf } from './retention.ts';
+import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
+import { readList, readWholeList } from './snapshot-files.ts';
+import { isFull, type Listed, type Snapshot } from './snapshots.ts';
+import { type Contents, withContents } from './stored-dags.ts';
+import { readBack, type VerifyOptions } from './verify-target.ts';
+
+/** A new generation pays once the current one is this many times as large as the new would be. */
+const growthMax = 1.25;
+
+export interface PruneOptions extends VerifyOptions {
+  /** With null, the snapshots of the older generations expire, and an unfinished one goes too. */
+  readonly keepForMs: Ms | null;
+  readonly nowMs: Ms;
+}
+
+export interface PrunePlan {
+  readonly snapshots: readonly Snapshot[];
+  readonly generations: readonly Generation[];
+  /** A sentence for each expired snapshot that stays. */
+  readonly kept: readonly string[];
+  /** The removed names that only those snapshots have. */
+  readonly namesLost: readonly string[];
+  /** Set if a new generation of this size should follow this one. */
+  readonly renewal: { readonly generation: Generation; readonly bytes: number } | null;
+  readonly hasClockJump: boolean;
+}
+
+/** Why a snapshot stays, whatever its age. */
+type Reasons = Map<Snapshot | undefined, string>;
+
+async function neededFor(contents: Contents, scope: Scope): Promise<Reasons> {
+  const { snapshots } = scope;
+  const reasons: Reasons = new Map();
+  for (const { name } of await namesOf(readWholeList(contents, snapshots[0])))
+    reasons.set(
+      snapshots.find((one) => covers(one, name)),
+      `it is the last of @${name}`,
+    );
+  for (const { what, found, lastWhole, losses } of await lacksOf(contents, scope))
+    for (const state of [found?.state, lastWhole, ...losses.map(({ older }) => older)])
+      reasons.set(state?.snapshot, `the later ones lack parts of ${what}`);
+  reasons.set(
+    snapshots.find(isFull),
+    'there is no complete snapshot of the whole cluster after it',
+  );
+  reasons.set(snapshots[0], 'it is the newest');
+  return reasons;
+}
+
+async function rootsIn(lists: readonly AsyncIterable<Listed>[]): Promise<CID[]> {
+  const cids = new Set<string>();
+  for (const list of lists)
+    try {
+      for await (const { cid } of list) cids.add(cid);
+    } catch (thrown) {
+      nullIfLost(thrown);
+    }
+  return [...cids].flatMap((cid) => wantedCid(cid) ?? []);
+}
+
+async function namesIn(contents: Contents, snapshots: readonly Snapshot[]): Promise<Set<string>> {
+  const names = new Set<string>();
+  for (const snapshot of snapshots)
+    for (const { name } of (await namesOf(readList(contents, snapshot)).catch(nullIfLost)) ?? [])
+      names.add(name);
+  return names;
+}
+
+async function renewalOf(
+  contents: Contents,
+  generation: Generation,
+): Promise<PrunePlan['renewal']> {
+  const { dags } = contents;
+  const own = contents.snapshots.filter((one) => one.generation === generation);
+  const lastOfEachJob = new Map(own.toReversed().map((one) => [`${one.manifest.only}`, one]));
+  const lists = [...lastOfEachJob.values()].map((one) => readList(contents, one));
+  const selection = await dags.select(await rootsIn(lists));
+  const bytes = selection.bytes + selection.nodeBytes;
+  return dags.blockBytesIn(generation) > growthMax * bytes ? { generation, bytes } : null;
+}
+
+interface Expiry {
+  readonly scope: Scope;
+  readonly current: Generation;
+  readonly expired: readonly Snapshot[];
+  /** The generations that may go once their snapshots have. */
+  readonly old: readonly Generation[];
+}
+
+async function planWith(
+  contents: Contents,
+  { scope, current, expired, old }: Expiry,
+): Promise<Omit<PrunePlan, 'hasClockJump'>> {
+  const reasons = await neededFor(contents, scope);
+  const goes = (one: Snapshot): boolean => expired.includes(one) && !reasons.has(one);
+  const staying = (): Snapshot[] => contents.snapshots.filter((one) => !goes(one));
+  const emptied = (): Generation[] =>
+    old.filter((one) => !staying().some(({ generation }) => generation === one));
+  const relied = new Set<Generation>();
+  if (emptied().length > 0) {
+    const lists = staying().map((one) => readList(contents, one));
+    const roots = await rootsIn([readWholeList(contents, scope.snapshots[0]), ...lists]);
+    for (const one of (await contents.dags.select(roots)).generations) relied.add(one);
+  }
+  // A generation without a snapshot is not read.
+  for (const one of emptied().filter((one) => relied.has(one)))
+    reasons.set(
+      expired.find(({ generation }) => generation === one),
+      'its generation has content that is damaged or missing in the later ones',
+    );
+  const snapshots = expired.filter(goes);
+  const namesLost = await namesIn(contents, snapshots);
+  for (const name of await namesIn(contents, staying())) namesLost.delete(name);
+  const isAged = expired.some(({ generation }) => generation === current);
+  return {
+    snapshots,
+    generations: emptied().filter((one) => !relied.has(one)),
+    kept: expired
+      .filter((one) => !goes(one))
+      .map((one) => `snapshot ${one.manifest.id} stays, because ${reasons.get(one)}`),
+    namesLost: [...namesLost].sort(),
+    renewal: isAged ? await renewalOf(contents, current) : null,
+  };
+}
+
+/** Everything is judged by the newest catalog. */
+async function checkNewest(history: History, newest: Snapshot): Promise<void> {
+  await noteSnapshotFaults(history.repository, newest, 'all');
+  // A run that filled the target may have left no manifest.
+  if (lostPartsOf(newest).every((part) => part === 'manifest') && unreadNewer(history).length === 0)
+    return;
+  throw new AgentError(
+    'conflict',
+    'the newest snapshot is damaged, so nothing was deleted; make a backup first',
+  );
+}
+
+async function checkedPlan(
+  history: History,
+  expiry: Expiry,
+  options: PruneOptions,
+): Promise<Omit<PrunePlan, 'hasClockJump'>> {
+  const read = new Set<Generation>();
+  for (;;) {
+    await checkNewest(history, expiry.scope.snapshots[0]);
+    const plan = await withContents(history, options.workspace, (contents) =>
+      planWith(contents, expiry),
+    );
+    const unread = history.repository.generations.filter(
+      (one) => !plan.generations.includes(one) && !read.has(one),
+    );
+    if (plan.generations.length === 0 || unread.length === 0) return plan;
+    for (const generation of unread) {
+      await readBack(history, generation, options);
+      read.add(generation);
+    }
+  }
+}
+
+const nothing = { snapshots: [], generations: [], kept: [], namesLost: [], renewal: null };
+
+export async function planPrune(history: History, options: PruneOptions): Promise<PrunePlan> {
+  const { repository, snapshots, unread } = history;
+  const { keepForMs, nowMs } = options;
+  const scope = scopeOfAll(history);
+  const current = currentOf(repository.generations);
+  if (!scope || !current) return { ...nothing, hasClockJump: false };
+  const { agesMs, hasJump } = agesOf(
+    snapshots.map(({ manifest }) => Date.parse(manifest.createdAt)),
+    nowMs,
+  );
+  const isByAge = keepForMs !== null;
+  const expired = snapshots.filter(({ generation }, at) =>
+    isByAge ? (agesMs[at] ?? 0) > keepForMs : generation !== current,
+  );
+  // An unread snapshot has no known age, but is older than those of the later generations.
+  const mayBeYoung = (one: Generation): boolean =>
+    isByAge &&
+    unread.some(({ generation }) => generation === one) &&
+    !expired.some(({ generation }) => generation.number > one.number);
+  const old = repository.generations.filter(
+    (one) => one.number < current.number && !mayBeYoung(one),
+  );
+  const unfinished = isByAge
+    ? []
+    : repository.generations.filter((one) => one.number > current.number);
+  const plan =
+    expired.length + old.length === 0
+      ? nothing
+      : await checkedPlan(history, { scope, current, expired, old }, options);
+  return {
+    ...plan,
+    generations: [...plan.generations, ...unfinished],
+    hasClockJump: isByAge && hasJump,
+  };
+}

@@ -1,0 +1,115 @@
+/** Collects the states of names and pins from the lists of snapshots, for `restorable`. */
+import { present } from '../base/assert.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import { nullIfLost } from './repository.ts';
+import type { State } from './restorable.ts';
+import { readList, readWholeList } from './snapshot-files.ts';
+import type { Listed, ListedName, Snapshot } from './snapshots.ts';
+import type { Contents } from './stored-dags.ts';
+
+/** The snapshots that a command may take from. */
+export interface Scope {
+  /** Newest first. The first one says what exists. */
+  readonly snapshots: readonly [Snapshot, ...Snapshot[]];
+  /** Nothing older may stand in for what is lost. */
+  readonly isExact: boolean;
+}
+
+export const exactly = (snapshot: Snapshot): Scope => ({ snapshots: [snapshot], isExact: true });
+
+/** null if there is no snapshot. */
+export function scopeOfAll({ snapshots }: Pick<Contents, 'snapshots'>): Scope | null {
+  const [newest, ...older] = snapshots;
+  return newest === undefined ? null : { snapshots: [newest, ...older], isExact: false };
+}
+
+/** Whether the snapshot was to save this name, or a pin without one. */
+export const covers = ({ manifest: { only } }: Snapshot, name: string | undefined): boolean =>
+  only === null || only.includes(name ?? '');
+
+export async function namesOf(list: AsyncIterable<Listed>): Promise<ListedName[]> {
+  const names: ListedName[] = [];
+  for await (const entry of list) {
+    if (entry.type !== 'name') break;
+    names.push(entry);
+  }
+  return names;
+}
+
+/** null if both the list and the catalog of an older snapshot are lost. */
+async function namesAt(
+  contents: Contents,
+  scope: Scope,
+  snapshot: Snapshot,
+): Promise<ListedName[] | null> {
+  if (snapshot !== scope.snapshots[0])
+    return namesOf(readList(contents, snapshot)).catch(nullIfLost);
+  const all = await namesOf(readWholeList(contents, snapshot)).catch(nullIfLost);
+  return all ?? namesOf(readList(contents, snapshot));
+}
+
+function addStates(
+  states: Map<string, State>,
+  snapshot: Snapshot,
+  listed: ListedName,
+  cids: readonly string[],
+): void {
+  for (const text of cids) {
+    const known = states.get(text);
+    const isCurrent = text === listed.cid;
+    const wasSaved =
+      known?.wasSaved ||
+      (covers(snapshot, listed.name) && !snapshot.manifest.pinsMissing.includes(text));
+    if (known?.isCurrent) {
+      states.set(text, { ...known, wasSaved });
+      continue;
+    }
+    // A name drops versions between its kept ones, so the oldest list tells a version's place.
+    states.delete(text);
+    states.set(text, { cid: parseCid(text, 'cid'), snapshot, listed, isCurrent, wasSaved });
+  }
+}
+
+/** The distinct states of each name, newest first. */
+export async function statesOfNames(
+  contents: Contents,
+  scope: Scope,
+  names: readonly string[],
+): Promise<Map<string, State[]>> {
+  // A name has one map of states for each time that it was made.
+  const all = new Map(names.map((name) => [name, [new Map<string, State>()]]));
+  for (const snapshot of names.length === 0 ? [] : scope.snapshots) {
+    const entries = await namesAt(contents, scope, snapshot);
+    if (entries === null) continue;
+    const byName = new Map(entries.map((one) => [one.name, one]));
+    for (const [name, lives] of all) {
+      const listed = byName.get(name);
+      const states = present(lives.at(-1), 'the states of a name');
+      if (listed)
+        addStates(states, snapshot, listed, scope.isExact ? [listed.cid] : listed.versions);
+      else if (states.size > 0 && covers(snapshot, name)) lives.push(new Map());
+    }
+  }
+  const joined = (lives: Map<string, State>[]): State[] =>
+    lives.flatMap((states, removals) => [...states.values()].map((one) => ({ ...one, removals })));
+  return new Map([...all].map(([name, lives]) => [name, joined(lives)]));
+}
+
+/** A CID has one state, or none. One that is no pin may still be a file or folder inside one. */
+export async function statesOfCid(
+  contents: Contents,
+  { snapshots }: Scope,
+  text: string,
+): Promise<State[]> {
+  const state = { cid: parseCid(text, 'cid'), isCurrent: true, wasSaved: true };
+  for (const snapshot of snapshots)
+    try {
+      for await (const listed of readList(contents, snapshot))
+        if (listed.type === 'pin' && listed.cid === text) return [{ ...state, snapshot, listed }];
+    } catch (thrown) {
+      nullIfLost(thrown);
+    }
+  const [stored] = await contents.dags.statesOf([state.cid]);
+  if (stored === 'lost' && !contents.dags.wasWhole(state.cid)) return [];
+  return [{ ...state, snapshot: snapshots[0], listed: undefined }];
+}

@@ -1,0 +1,118 @@
+/** `backup prune` shows what it will delete, and asks if a name would lose its last snapshot. */
+import { readHistory } from '../../backup/history.ts';
+import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
+import { filesToDelete, prune } from '../../backup/prune.ts';
+import { type PrunePlan, planPrune } from '../../backup/prune-plan.ts';
+import { AgentError } from '../../base/error.ts';
+import { plural, sizeOf } from '../../base/words.ts';
+import type { Outcome } from '../connection.ts';
+import type { Io } from '../io.ts';
+import { createProgressBar } from '../progress.ts';
+import { isConfirmed } from '../prompt.ts';
+import { firstOf } from '../table.ts';
+import type { Options } from './file-backup.ts';
+import { passOnDamage } from './target-contents.ts';
+import { snapshotText, type Unlocked, withRepository } from './target-options.ts';
+
+const namesShownMax = 20;
+
+const namesLostText = ({ namesLost }: PrunePlan): string =>
+  `${firstOf(
+    namesLost.map((name) => `@${name}`),
+    namesShownMax,
+  )} will be in no snapshot any more`;
+
+function planText(plan: PrunePlan): string {
+  const lines = [
+    ...plan.snapshots.toReversed().map((one) => `to delete: ${snapshotText(one)}`),
+    ...plan.generations.map((one) => {
+      const kind = one.snapshots.length === 0 ? 'unfinished generation' : 'generation';
+      return `to delete: ${kind} ${one.number}, ${sizeOf(bytesOfGeneration(one))}`;
+    }),
+    ...plan.kept,
+    plan.namesLost.length > 0 && namesLostText(plan),
+    plan.hasClockJump &&
+      'the dates of the snapshots jump; a pause or a wrong clock ages none of them',
+    plan.renewal &&
+      `the next backup is to begin a new generation of ${sizeOf(plan.renewal.bytes)}, ` +
+        'so that old content can go',
+  ];
+  return lines
+    .filter(Boolean)
+    .map((line) => `${line}\n`)
+    .join('');
+}
+
+async function planOf(
+  { repository, passphrase, workspace }: Unlocked,
+  options: Options,
+  io: Io,
+): Promise<PrunePlan> {
+  const history = await readHistory(repository, workspace.folder);
+  const keepForMs = typeof options.keepFor === 'number' ? options.keepFor : null;
+  const progress = createProgressBar(
+    io,
+    'verify',
+    bytesOfGenerations(repository.generations.slice(-1)),
+  );
+  try {
+    return await planPrune(history, {
+      passphrase,
+      workspace,
+      onProgress: progress.add,
+      keepForMs,
+      nowMs: Date.now(),
+    });
+  } finally {
+    progress.end();
+    await passOnDamage(repository, options, io);
+  }
+}
+
+async function confirm(plan: PrunePlan, options: Options, io: Io): Promise<void> {
+  if (plan.namesLost.length === 0 || options.yes) return;
+  if (await isConfirmed(io, namesLostText(plan))) return;
+  throw new AgentError(
+    'needs-confirmation',
+    `${namesLostText(plan)}. Nothing was deleted; --yes confirms`,
+  );
+}
+
+export function pruneTarget(options: Options, io: Io): Promise<Outcome> {
+  return withRepository(options, io, async (unlocked) => {
+    const { repository } = unlocked;
+    const plan = await planOf(unlocked, options, io);
+    const { snapshots, generations, kept, namesLost } = plan;
+    const bytes = [...filesToDelete(plan).values()].reduce((sum, one) => sum + one, 0);
+    const value = {
+      target: repository.target.shown,
+      generations: generations.map(({ number }) => number),
+      snapshots: snapshots.length,
+      snapshotIds: snapshots.map(({ manifest }) => manifest.id),
+      bytes,
+      kept,
+      namesLost,
+      dryRun: options.dryRun === true,
+    };
+    const isByAge = options.keepFor !== undefined;
+    if (!isByAge && kept.length > 0 && generations.length === 0)
+      throw new AgentError('conflict', `${kept.join('; ')}. Nothing was deleted`);
+    if (!options.json) io.out(planText(plan));
+    const amount =
+      `${plural(snapshots.length, 'snapshot')} and ` +
+      `${plural(generations.length, 'generation')}, ${sizeOf(bytes)}`;
+    if (options.dryRun) return { value, text: `would delete ${amount}\n` };
+    await confirm(plan, options, io);
+    const { isOnlyHidden } = await prune(repository, plan);
+    const idle = isByAge
+      ? 'there is nothing to delete yet\n'
+      : 'there is no older generation to delete; ' +
+        "give --keep-for, or begin one with 'backup --new-generation'\n";
+    const hidden =
+      'the bucket keeps versions, so this frees nothing until a lifecycle rule expires them\n';
+    return {
+      value: { ...value, isOnlyHidden },
+      text: bytes === 0 ? idle : `deleted ${amount}\n${isOnlyHidden ? hidden : ''}`,
+    };
+  });
+}
