@@ -51,7 +51,7 @@ test("the manual's commands read a folder with age and kubo alone", async () => 
   const how = { cwd: target, env: { PATH, HOME: home, IPFS_PATH: join(home, 'ipfs') } };
   mkdirSync(home);
   await execa(daemonBinary('ipfs'), ['init', '--profile', 'test'], how);
-  const manual = readFileSync(join(root, 'docs/recovery.md'), 'utf8');
+  const manual = readFileSync(join(root, 'docs/backups.md'), 'utf8');
   const [, block = ''] = /without Bellwether\n.*?```sh\n(.*?)```/s.exec(manual) ?? [];
   const [unlock = '', ...rest] = block.split('\n');
   // `age` takes a passphrase only from a terminal.
@@ -156,15 +156,18 @@ test('a run is killed at each of its writes in turn, and a full bucket harms not
     child = spawn(nodeBinary(), [cluster.program, ...words], { env: variables, stdio: 'ignore' });
     expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
     kinds.push(lastWrite.replace(/.*\/(\w+)\/[\w-]+\.(\w+)\.age$/, '$1 $2'));
-    await expectRestorable(kinds.includes('snapshots json') ? unsaved : saved);
+    await expectRestorable(kinds.includes('snapshots list') ? unsaved : saved);
     saved = await change(100 + write);
     const { complete, sentBlocks } = await json<Made>('master-1', 'backup', '--to', target);
-    expect([complete, sentBlocks === 0]).toEqual([true, write > 1]);
+    expect([complete, sentBlocks === 0]).toEqual([true, write > 3]);
   }
   expect(kinds).toEqual([
     'packs car',
     'indexes json',
+    'packs car',
+    'indexes json',
     'snapshots backup',
+    'snapshots spare',
     'snapshots list',
     'snapshots json',
   ]);

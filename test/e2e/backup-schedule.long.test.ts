@@ -90,10 +90,14 @@ test('a job that starts before the agent and the disk waits for both', async () 
 
 test('--keep-for adds a prune', async () => {
   const to = newFolder();
-  const { value } = await schedule({ to, keepFor: 30 * 86_400_000 });
+  const { value, startNight } = await schedule({ to, keepFor: 30 * 86_400_000 });
   const files = ['--key-file', keyFile, '--data', data];
   const words = ['backup', 'prune', '--yes', '--from', to, ...files, '--keep-for', '30d'];
   expect(value).toMatchObject({ pruneCommand: [expect.any(String), cluster.program, ...words] });
+  const night = startNight();
+  night.stdin.end();
+  expect(await night).toMatchObject({ exitCode: 0, stderr: '' });
+  await expectOneSnapshot(to);
 });
 
 test('a token that will expire gets a warning', async () => {
