@@ -108,7 +108,8 @@ async function addVersion(found: Found, now: Name): Promise<Restored> {
   const back = `is version ${version}; 'bellwether name rollback ${name}' undoes that`;
   const raised = keep === undefined ? [] : ['now keeps 2 versions, so that the replaced one stays'];
   const later = `has only the snapshot's files now; later ones are in version ${now.version}`;
-  return { cid, version, notes: [...(moved ? [back, later] : [unchanged]), ...raised] };
+  const told = (await lacksCopy(found.client, now.cid)) ? [`is version ${version}`] : [back, later];
+  return { cid, version, notes: [...(moved ? told : [unchanged]), ...raised] };
 }
 
 async function putPath(
