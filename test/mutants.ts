@@ -69,7 +69,15 @@ export const targets: readonly Target[] = [
   },
   { file: 'src/content/move-copies.ts', tests: ['test/unit/content/move-copies.test.ts'] },
   { file: 'src/backup/retention.ts', tests: ['test/unit/backup/retention.test.ts'] },
-  { file: 'src/backup/prune-plan.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
+  {
+    file: 'src/backup/prune-plan.ts',
+    tests: ['test/unit/backup/prune.integration.test.ts'],
+    reasons: {
+      'without nullIfLost(thrown);': '`namesIn` reads the same lists next, and throws too.',
+      'if (!scope && !current) return { ...nothing, hasClockJump: false };':
+        'They differ only if no snapshot can be read, and then none expires.',
+    },
+  },
   { file: 'src/backup/prune.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
   {
     file: 'src/s3/uploads.ts',

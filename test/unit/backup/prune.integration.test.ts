@@ -1,6 +1,8 @@
 /** When `backup prune` deletes, what it keeps, and in which order. */
+
 import { globSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { readHistory } from '../../../src/backup/history.ts';
 import { giveUp, prune } from '../../../src/backup/prune.ts';
@@ -141,9 +143,21 @@ test('--keep-for asks for a new generation only when that frees room, and fits',
   expect(await isDue()).toBe(false);
 });
 
+test('a new generation from a node that lags does not replace the newest snapshot', async () => {
+  const fake = await fakeCluster();
+  const behind = await Array.fromAsync(await fake.source.backupFile());
+  await fake.backUp();
+  await fake.backUp({
+    isNewGeneration: true,
+    from: { ...fake.source, backupFile: async () => Readable.from(behind) },
+  });
+  expect(await pruned(fake)).toMatchObject(refusal('it is the newest'));
+});
+
 test('a jump of the clock expires nothing', async () => {
   const fake = await fakeCluster();
   await fake.backUp();
+  expect((await fake.cli('backup', 'prune', '--keep-for', '30d')).out).not.toContain('jump');
   fake.clock.wallMs += 400 * dayMs;
   await fake.backUp();
   expect((await fake.cli('backup', 'prune', '--keep-for', '30d')).out).toMatch(
