@@ -73,7 +73,6 @@ export const targets: readonly Target[] = [
     file: 'src/backup/prune-plan.ts',
     tests: ['test/unit/backup/prune.integration.test.ts'],
     reasons: {
-      'without nullIfLost(thrown);': '`namesIn` reads the same lists next, and throws too.',
       'if (!scope && !current) return { ...nothing, hasClockJump: false };':
         'They differ only if no snapshot can be read, and then none expires.',
     },

@@ -3,6 +3,7 @@
  * headers. The payload and scrypt go through OpenSSL, which is several times faster, and lets a
  * reader open any chunk by itself.
  */
+
 import {
   createCipheriv,
   createDecipheriv,
@@ -13,6 +14,7 @@ import {
   scrypt,
 } from 'node:crypto';
 import { Decrypter, Encrypter, type Identity, type Recipient, Stanza } from 'age-encryption';
+import { LRUCache } from 'lru-cache';
 import { present } from '../base/assert.ts';
 import { AgentError } from '../base/error.ts';
 import { peek } from '../system/byte-streams.ts';
@@ -134,13 +136,22 @@ export interface Payload {
   readonly offset: number;
 }
 
+function decrypterOf(identity: string | Identity): Decrypter {
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity);
+  return decrypter;
+}
+
+/** Preparing an identity takes as long as opening a header, and a command opens hundreds. */
+const decrypters = new LRUCache<string, Decrypter>({ max: 1, memoMethod: decrypterOf });
+
 /** Opens the first bytes of a file. null if they are damaged, or for another identity. */
 export async function openHead(identity: string | Identity, head: Buffer): Promise<Payload | null> {
   const macAt = head.indexOf('\n--- ');
   const end = head.indexOf('\n', macAt + 1) + 1;
   if (macAt < 0 || end === 0 || head.length < end + nonceBytes) return null;
-  const decrypter = new Decrypter();
-  decrypter.addIdentity(identity);
+  const decrypter =
+    typeof identity === 'string' ? decrypters.memo(identity) : decrypterOf(identity);
   const fileKey = await decrypter.decryptHeader(head.subarray(0, end)).catch(() => null);
   const offset = end + nonceBytes;
   return fileKey && { key: payloadKeyOf(fileKey, head.subarray(end, offset)), offset };

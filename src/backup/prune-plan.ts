@@ -64,12 +64,10 @@ async function neededFor(contents: Contents, scope: Scope): Promise<Reasons> {
 
 async function rootsIn(lists: readonly AsyncIterable<Listed>[]): Promise<CID[]> {
   const cids = new Set<string>();
-  for (const list of lists)
-    try {
-      for await (const { cid } of list) cids.add(cid);
-    } catch (thrown) {
-      nullIfLost(thrown);
-    }
+  async function addAll(list: AsyncIterable<Listed>): Promise<void> {
+    for await (const { cid } of list) cids.add(cid);
+  }
+  for (const list of lists) await addAll(list).catch(nullIfLost);
   return [...cids].flatMap((cid) => wantedCid(cid) ?? []);
 }
 
@@ -125,7 +123,9 @@ async function planWith(
     );
   const snapshots = expired.filter(goes);
   const namesLost = await namesIn(contents, snapshots);
-  for (const name of await namesIn(contents, staying())) namesLost.delete(name);
+  for (const one of staying())
+    if (namesLost.size > 0)
+      for (const name of await namesIn(contents, [one])) namesLost.delete(name);
   const isAged = expired.some(({ generation }) => generation === current);
   return {
     snapshots,

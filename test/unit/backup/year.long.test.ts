@@ -1,7 +1,12 @@
 /** The nightly job for a year, with 1% of change each night and `--keep-for 30d`. */
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { readHistory } from '../../../src/backup/history.ts';
+import { prune } from '../../../src/backup/prune.ts';
+import { planPrune } from '../../../src/backup/prune-plan.ts';
+import { withWorkspace } from '../../../src/backup/workspace.ts';
 import { createPrng } from '../../../src/base/prng.ts';
-import { bytesIn, dayMs, type Files, fakeCluster } from './fake-cluster.ts';
+import { bytesIn, dayMs, type Files, fakeCluster, passphrase } from './fake-cluster.ts';
 import { restoreForms } from './restore-forms.ts';
 
 const fileBytes = 50_000;
@@ -33,7 +38,12 @@ test('the target stays under three times the content, and the last 30 nights res
     }
     nights.push({ id: manifest.id, docs, files: { ...files } });
     peakBytes = Math.max(peakBytes, bytesIn(fake.folder));
-    expect(await fake.json('backup', 'prune', '--keep-for', '30d')).toMatchObject({ exit: 0 });
+    await withWorkspace(join(fake.scratch, 'cache'), async (workspace) => {
+      const history = await readHistory(await fake.open(), workspace.folder);
+      const age = { keepForMs: 30 * dayMs, nowMs: fake.clock.wallMs };
+      const options = { ...age, passphrase, workspace, onProgress: () => undefined };
+      await prune(history.repository, await planPrune(history, options));
+    });
   }
   const times = peakBytes / (count * fileBytes);
   console.log(`the target peaked at ${times.toFixed(2)} times the content`);
