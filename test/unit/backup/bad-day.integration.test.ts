@@ -6,7 +6,7 @@ import { isComplete } from '../../../src/backup/snapshots.ts';
 import { ArchivedError, type Target } from '../../../src/backup/targets/api.ts';
 import { flipByte } from '../../e2e/shared/backup-target.ts';
 import { pin } from '../catalog/log-writer.ts';
-import { fakeCluster, packsOf, treeOf } from './fake-cluster.ts';
+import { type Files, fakeCluster, packsOf, treeOf } from './fake-cluster.ts';
 import { restoreForms } from './restore-forms.ts';
 
 test('a damaged pack is named with its pins, and the next run mends the older snapshot too', async () => {
@@ -81,7 +81,8 @@ test('without both catalogs, a whole restore names the snapshot before, and --on
 test('the files of a removed name come back only when they are asked for', async () => {
   const fake = await fakeCluster();
   const old = fake.file(1);
-  for (const files of [{ old, x: old }, null, { x: fake.file(2) }]) {
+  const nights: (Files | null)[] = [{ old, x: old }, null, { x: fake.file(2) }];
+  for (const files of nights) {
     await fake.setName('a', files);
     fake.blocks.delete(fake.file(2));
     await fake.backUp();
