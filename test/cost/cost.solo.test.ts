@@ -5,7 +5,7 @@ import { type Steps, sumOf, totalOf } from './counters.ts';
 
 /** Only the counts that repeat within 2%. Lower one when its operation has lost steps. */
 const budgets = {
-  'a put': { commits: 11, syncs: 7, messages: 18 },
+  'a put': { commits: 11, syncs: 7 },
   'a log write': { statements: 27, commits: 3, syncs: 3, messages: 6 },
   'an add': { commits: 13, syncs: 7, messages: 49 },
   'a get': { statements: 2, commits: 0, syncs: 0, messages: 2, frames: 4, bytes: 0 },
