@@ -102,6 +102,9 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const startedMs = nowMs();
   const records = createRecordTable<HealthGossip>();
   let beat = 0;
+  /** Whom the last record accuses. */
+  let accused: readonly PeerId[] = [];
+  let mustRefute = false;
   let ticks = 0;
   let own: NodeScore | null = null;
   const electionScoreOf = createElectionScore();
@@ -144,6 +147,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     detector,
     onPublish: (above) => {
       beat = Math.max(beat, above);
+      mustRefute ||= above > 0;
       publisher.soon();
     },
     onChanged: ({ peer, from, to, accusers, why, doubt }) => {
@@ -224,14 +228,19 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
 
   const graded = () => ({ score: own?.score ?? null, grade: grading?.grade ?? null });
 
+  const accusedNow = (): PeerId[] => detector.accusations().map(({ peer }) => peer);
+
   const publisher = createPublisher({
     nowMs,
     members: () => watched.length,
     // It follows the member record, which carries the certificate.
     firstMs: 1.5 * firstRecordMs(directory.meshPeers().length),
     doubt: detector.doubt,
+    corrects: () => mustRefute || accused.some((peer) => !accusedNow().includes(peer)),
     publish: async (again) => {
       beat += 1;
+      accused = accusedNow();
+      mustRefute = false;
       schedule.said(graded(), watched.length, nowMs());
       await mesh.publish('health', encodeGossip('health', record()), again);
     },

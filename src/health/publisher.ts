@@ -11,6 +11,8 @@ import { refill } from '../base/token-bucket.ts';
 /** The minimum interval between two records. */
 const apartMs: Ms = 200;
 const atOnceMax = 4;
+/** Corrections may borrow this many tokens, since all members act on an accusation that stands. */
+const borrowedMax = 4;
 /**
  * What each member beyond the first few adds to the refill time of one token. Each step of local
  * doubt adds as much again, because most of such a node's accusations are wrong.
@@ -40,6 +42,8 @@ export function createPublisher(deps: {
   readonly firstMs?: Ms;
   /** This node's local health multiplier, in steps. */
   readonly doubt: () => number;
+  /** Whether the next record would withdraw or refute an accusation. @default false */
+  readonly corrects?: () => boolean;
   /** `again`: the record is a periodic repeat. */
   readonly publish: (again: boolean) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
@@ -55,7 +59,8 @@ export function createPublisher(deps: {
     const nowMs = deps.nowMs();
     const pause = pauseMs(deps.members(), deps.doubt());
     refill(tokens, atOnceMax, pause, nowMs);
-    return Math.ceil(Math.max(0, earliestMs - nowMs, (1 - tokens.left) * pause));
+    const usable = tokens.left + (deps.corrects?.() ? borrowedMax : 0);
+    return Math.ceil(Math.max(0, earliestMs - nowMs, (1 - usable) * pause));
   }
 
   function publish(): Promise<void> {

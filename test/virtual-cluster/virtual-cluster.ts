@@ -31,6 +31,8 @@ interface VirtualNode {
   beat: number;
   dead: boolean;
   stalledUntilMs: number;
+  /** How long a turn of its loop takes; 0 unless it is short of CPU. */
+  turnMs: number;
   readonly waiting: (() => void)[];
 }
 
@@ -52,6 +54,8 @@ export interface VirtualCluster {
   cut(name: string): void;
   heal(name: string): void;
   stall(name: string, forMs: number): void;
+  /** From now on it is short of CPU: its timers are late, and what it receives waits in a queue. */
+  starve(name: string, turnMs: number): void;
   leave(name: string): void;
   stateOf(by: string, peer: string): MemberState | null;
   doubtOf(name: string): number;
@@ -86,6 +90,10 @@ export interface VirtualClusterOptions {
 export const incarnation = 1_700_000_000_000;
 export const firstWord: HealthMessage = { incarnation, beat: 0, leaving: false, accused: [] };
 
+const messageTurnsMax = 4;
+/** An agent takes one record in each turn, and so does every node that relays it. */
+const recordTurnsMax = 16;
+
 export function createVirtualCluster(options: VirtualClusterOptions): VirtualCluster {
   const { gossip, repeatMs = 10_000 } = options;
   const prng = createPrng(options.seed);
@@ -99,6 +107,8 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
   const nodes = new Map<string, VirtualNode>();
 
   const delay = (): number => prng.range(1, 30);
+  const queuedMs = ({ turnMs }: VirtualNode, turnsMax: number): number =>
+    turnMs === 0 ? 0 : turnMs * prng.range(0, turnsMax);
 
   /** Runs at the receiver, or waits until its loop turns again. */
   const arrive = (node: VirtualNode, run: () => void): void => {
@@ -109,8 +119,8 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
       step(node);
     }
   };
-  const send = (from: string, to: VirtualNode, run: () => void): void =>
-    at(nowMs() + delay(), () => {
+  const send = (from: string, to: VirtualNode, run: () => void, turns = messageTurnsMax): void =>
+    at(nowMs() + delay() + queuedMs(to, turns), () => {
       if (!cutOff.has(from) && !cutOff.has(to.name)) arrive(to, run);
     });
 
@@ -124,7 +134,12 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
     else
       for (const other of nodes.values())
         if (other !== node && !prng.chance(options.loss ?? 0))
-          send(node.name, other, () => other.detector.record(node.name, word, nowMs()));
+          send(
+            node.name,
+            other,
+            () => other.detector.record(node.name, word, nowMs()),
+            recordTurnsMax,
+          );
   }
 
   function probe(from: VirtualNode, to: string, done: (reached: boolean) => void): void {
@@ -194,6 +209,7 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
       beat: 0,
       dead: false,
       stalledUntilMs: 0,
+      turnMs: 0,
       waiting: [],
     };
     nodes.set(name, node);
@@ -232,6 +248,24 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
     return node;
   };
 
+  function stall(name: string, forMs: number): void {
+    const node = need(name);
+    node.stalledUntilMs = nowMs() + forMs;
+    at(node.stalledUntilMs, () => {
+      if (node.dead || nowMs() < node.stalledUntilMs) return;
+      step(node);
+      for (const run of node.waiting.splice(0)) run();
+      step(node);
+    });
+  }
+
+  function starve(name: string, turnMs: number): void {
+    const forMs = turnMs * prng.range(0.5, 1.5);
+    need(name).turnMs = turnMs;
+    stall(name, forMs);
+    at(nowMs() + forMs + 1, () => starve(name, turnMs));
+  }
+
   return {
     changes,
     words: () => words,
@@ -263,16 +297,8 @@ export function createVirtualCluster(options: VirtualClusterOptions): VirtualClu
     heal: (name) => {
       cutOff.delete(name);
     },
-    stall: (name, forMs) => {
-      const node = need(name);
-      node.stalledUntilMs = nowMs() + forMs;
-      at(node.stalledUntilMs, () => {
-        if (node.dead || nowMs() < node.stalledUntilMs) return;
-        step(node);
-        for (const run of node.waiting.splice(0)) run();
-        step(node);
-      });
-    },
+    stall,
+    starve,
     leave: (name) => {
       say(need(name), { leaving: true });
       need(name).dead = true;

@@ -6,6 +6,9 @@
  *
  * A suspect fails after `suspectMsMin` if enough others confirm, and otherwise after `suspectMsMax`
  * times the multiplier. Time during which the local event loop stalled counts against no peer.
+ *
+ * A second level, `strain`, says that answers are merely slow: this node's timers are late, or
+ * suspicions in a large cluster prove wrong. Only a closed link is then believed as soon as usual.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -19,11 +22,11 @@ import {
   isOlder,
 } from './accusations.ts';
 import type { Flaps } from './flaps.ts';
-import { createLocalHealth, lagMsMin } from './local-health.ts';
+import { createLocalHealth, lagMsMin, strainMsMin } from './local-health.ts';
 import type { ProbeRules } from './probes.ts';
 import { createProbes, type ProbeAction, type ProbeResult } from './probes.ts';
 import { republishMs } from './publish-schedule.ts';
-import { type Member, type MemberState, newcomer, noteReturn } from './watched-member.ts';
+import { type Member, type MemberState, newcomer, noteReturn, unheard } from './watched-member.ts';
 
 /** The part of a health record that the detector reads. */
 export interface HealthMessage extends Beat {
@@ -95,7 +98,7 @@ export interface DetectorOptions {
 interface DetectorRules extends ProbeRules {
   readonly suspectMsMin: Ms;
   readonly suspectMsMax: Ms;
-  /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the local health. */
+  /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the doubt. */
   readonly confirmations: number;
   /**
    * A member that was never heard is marked failed after this, times the multiplier. A large
@@ -138,6 +141,8 @@ const startMsMax: Ms = 60_000;
  */
 const joinsUsual = 10;
 const rushSuspectMs: Ms = 10_000;
+/** How long weak evidence of a failure must last. */
+const patienceMs: Ms = 10_000;
 /** Longer than the mesh's longest pause between two dials, with a handshake. */
 const relinkMs: Ms = 8000;
 
@@ -157,6 +162,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   const { self, prng, rules = detectorRules } = options;
   const members = new Map<PeerId, Member>();
   const doubt = createLocalHealth(options.nowMs);
+  const strain = createLocalHealth(options.nowMs);
   const accusations = createAccusations();
   const probes = createProbes({ prng, rules, doubt, nowMs: options.nowMs });
   let actions: DetectorAction[] = [];
@@ -169,10 +175,13 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   const sinceHeardMs = (member: Member, nowMs: Ms): Ms =>
     nowMs - (member.heardMs ?? Number.NEGATIVE_INFINITY);
 
+  const isCrowd = (): boolean => members.size > pushedMembersMax;
+
   function move(peer: PeerId, member: Member, to: MemberState, nowMs: Ms): void {
     const accusers = accusations.of(peer, member);
     const { state: from, why } = member;
     if (to === 'suspect') member.doubt = doubt.level();
+    if (to === 'failed') member.owesRecord = true;
     // Count a return only if others saw the failure too; this node may have been cut off itself.
     if (from === 'failed' && to === 'alive' && member.agreed) noteReturn(member, nowMs);
     actions.push({ type: 'changed', peer, from, to, accusers, why, doubt: member.doubt });
@@ -184,6 +193,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   function acquit(member: Member): void {
     if (member.accused && member.publishAtMs === null) actions.push({ type: 'say', above: 0 });
     member.accused = false;
+    member.sparedSinceMs = null;
     member.publishAtMs = null;
   }
 
@@ -195,7 +205,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
 
   /** All have a link to the leader. With slow gossip, every one of them would probe and publish. */
   const isDeferred = (peer: PeerId): boolean =>
-    members.size > pushedMembersMax && options.hasOwnWitnesses?.(peer) === true;
+    isCrowd() && options.hasOwnWitnesses?.(peer) === true;
 
   const deferralMs = (peer: PeerId): Ms =>
     isDeferred(peer) ? deferral.ms + deferral.spread * witnessWaitMs(rules, members.size, prng) : 0;
@@ -208,6 +218,13 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
 
   function accuse(peer: PeerId, member: Member, why: string, nowMs: Ms): void {
     if (member.state === 'left' || member.accused || nowMs < member.relinksUntilMs) return;
+    if (member.linked && strain.level() > 0) {
+      member.sparedSinceMs ??= nowMs;
+      if (nowMs - member.sparedSinceMs < patienceMs) {
+        probes.hurry(peer, nowMs + rules.probeEveryMs);
+        return;
+      }
+    }
     member.accused = true;
     member.clearedAbove = member.beat + 1;
     member.why = why;
@@ -251,8 +268,16 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     // If there are fewer possible confirmers than the rules require, all of them are enough.
     const witnesses = living - Number(member.state === 'alive');
     const settled = accusers > 0 && accusers >= Math.min(rules.confirmations, witnesses);
-    // A confirmed suspicion does not depend on this node, so local health does not stretch it.
-    return member.sinceMs + (settled ? rules.suspectMsMin : doubt.stretch(rules.suspectMsMax));
+    // A confirmed suspicion does not depend on this node's probes, so doubt does not stretch it.
+    const usualMs = settled ? rules.suspectMsMin : doubt.stretch(rules.suspectMsMax);
+    const hasLostLink = member.wasLinked && !member.linked;
+    // Under strain, the refutation may be waiting in a queue.
+    const strainedMs = hasLostLink ? 0 : strain.stretch(rules.suspectMsMin);
+    // In a large cluster every member has several witnesses, and a restarted one publishes late.
+    const isRumour = !settled && !hasLostLink && !member.accused;
+    const isWeak = isCrowd() && (isRumour || member.owesRecord);
+    const weakMs = isWeak ? Math.max(strain.stretch(patienceMs), doubt.stretch(patienceMs)) : 0;
+    return member.sinceMs + Math.max(usualMs, strainedMs, weakMs);
   }
 
   /**
@@ -276,10 +301,12 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     if (blamed && member.state === 'alive') {
       if (!member.accused) {
         member.why = 'others do not reach it';
-        probeSoon(peer, member, nowMs);
+        if (member.linked && !isDeferred(peer)) probes.hurry(peer, nowMs);
+        else probeSoon(peer, member, nowMs);
       }
       move(peer, member, 'suspect', nowMs);
     } else if (!blamed && member.state !== 'alive' && mayBeAlive(member, nowMs)) {
+      if (isCrowd() && member.state === 'suspect' && member.why !== unheard) strain.grow(2, nowMs);
       member.why = '';
       move(peer, member, 'alive', nowMs);
     } else if (member.state === 'suspect' && nowMs >= failsAtMs(peer, member))
@@ -288,6 +315,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
 
   function forgiveStandstill(nowMs: Ms): void {
     const lateMs = nowMs - wakeMs;
+    if (lateMs >= strainMsMin) strain.grow(Math.ceil(lateMs / lagMsMin), nowMs);
     if (lateMs < lagMsMin) return;
     doubt.stoodStill(lateMs, nowMs);
     probes.postpone(lateMs, nowMs);
@@ -326,9 +354,11 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const wasDoubted = member.accused || member.state !== 'alive';
     const isBack = restarted && member.incarnation > 0;
     if (isBack) noteReturn(member, nowMs);
-    if (isBack && !member.linked) member.relinksUntilMs = nowMs + relinkMs;
+    if (isBack && !member.linked) member.relinksUntilMs = nowMs + strain.stretch(relinkMs);
     member.incarnation = message.incarnation;
     member.beat = message.beat;
+    // A record from before the failure may arrive long after it.
+    if (accusations.of(peer, member).length === 0) member.owesRecord = false;
     member.newsMs = nowMs;
     member.heardMs = Math.max(member.heardMs ?? publishedMs, publishedMs);
     if (isBack || (member.accused && message.beat > member.clearedAbove))
@@ -353,9 +383,11 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const helpers = () => those((one) => one.linked && one.state === 'alive');
     const targetOf = (peer: PeerId) => {
       const member = members.get(peer);
-      if (member === undefined || member.state === 'left' || isSettled(peer, member)) return null;
+      if (member === undefined || member.state === 'left') return null;
+      // An answer on an open link outweighs any number of accusers.
+      if (isSettled(peer, member) && (!member.linked || member.accused)) return null;
       // One helper's lost link would make many accuse, faster than the member may refute them.
-      if (!member.wasLinked && members.size > pushedMembersMax) return null;
+      if (!member.wasLinked && isCrowd()) return null;
       return { peer, evidence: member.wasLinked };
     };
     actions.push(...probes.start({ quiet, targetOf, helpers, nowMs }));
@@ -364,6 +396,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   function step(nowMs: Ms): DetectorAction[] {
     forgiveStandstill(nowMs);
     doubt.fade(nowMs);
+    strain.fade(nowMs);
     for (const { peer, why } of probes.overdue(nowMs)) {
       const member = members.get(peer);
       if (member !== undefined) accuse(peer, member, why, nowMs);
@@ -409,7 +442,11 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
         member.wasLinked = true;
         member.relinksUntilMs = nowMs;
         heard(peer, nowMs);
-      } else probeSoon(peer, member, nowMs + rules.linkLostMs);
+      } else {
+        // Under strain a new link may close because its handshake took too long.
+        if (strain.level() === 0) member.owesRecord = false;
+        probeSoon(peer, member, nowMs + rules.linkLostMs);
+      }
     },
     result: (result, nowMs) => {
       const verdict = probes.result(result);

@@ -25,6 +25,9 @@ export interface LocalHealth {
   stretch(ms: Ms): Ms;
 }
 
+/** A timer that is this late shows a lack of CPU, although it is no stall yet. */
+export const strainMsMin: Ms = 100;
+
 export function createLocalHealth(startMs: Ms): LocalHealth {
   let level = 0;
   let changedMs = startMs;

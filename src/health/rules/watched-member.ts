@@ -21,6 +21,10 @@ export interface Member {
   beat: number;
   /** This node itself could not reach it, directly or through others. */
   accused: boolean;
+  /** Since when this node has held back an accusation, because it was under strain. */
+  sparedSinceMs: Ms | null;
+  /** It has failed, and published no record since. A new accusation may be about that failure. */
+  owesRecord: boolean;
   /** Only a record above this clears it: one may have been on its way when it died. */
   clearedAbove: number;
   /**
@@ -33,6 +37,8 @@ export interface Member {
   agreed: boolean;
   flaps: Flaps;
 }
+
+export const unheard = 'not heard of yet';
 
 /** The state of a member that has not been heard yet. */
 export const newcomer = (nowMs: Ms, startsUntilMs: Ms): Member => ({
@@ -47,9 +53,11 @@ export const newcomer = (nowMs: Ms, startsUntilMs: Ms): Member => ({
   incarnation: 0,
   beat: 0,
   accused: false,
+  sparedSinceMs: null,
+  owesRecord: false,
   clearedAbove: 0,
   publishAtMs: null,
-  why: 'not heard of yet',
+  why: unheard,
   doubt: 0,
   agreed: false,
   flaps: noFlaps,

@@ -5,12 +5,13 @@ import { createPublisher } from '../../../src/health/publisher.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-function build(members = 5, doubt = 0) {
+function build(members = 5, doubt = 0, corrects = () => false) {
   const words: { atMs: number; again: boolean }[] = [];
   const publisher = createPublisher({
     nowMs: () => Date.now(),
     members: () => members,
     doubt: () => doubt,
+    corrects,
     publish: async (again) => void words.push({ atMs: Date.now() - startMs, again }),
     onFailure: (error) => {
       throw error;
@@ -58,4 +59,19 @@ test.each([
   expect(words.slice(0, 4).map(({ atMs }) => atMs)).toEqual([0, 200, 400, 600]);
   expect(words.length).toBeGreaterThan(most * 0.9);
   expect(words.length).toBeLessThanOrEqual(most + 1);
+});
+
+test('a few corrections are published although the burst is used up', () => {
+  let corrects = false;
+  const { words, publisher } = build(100, 8, () => corrects);
+  function countAfterAsking(): number {
+    for (let i = 0; i < 10; i++) {
+      publisher.soon();
+      vi.advanceTimersByTime(300);
+    }
+    return words.length;
+  }
+  expect(countAfterAsking()).toBe(4);
+  corrects = true;
+  expect(countAfterAsking()).toBe(8);
 });

@@ -495,6 +495,32 @@ describe('a member that only another node has a link to, and accuses', () => {
     expect(stateAt(6000)).toBe('alive');
   });
 
+  test('that has returned does not fail again before its first record can arrive', () => {
+    const { detector, stateAt } = accusedAmong(30);
+    expect(stateAt(5000)).toBe('failed');
+    detector.record('other', { ...first, beat: 2 }, 5000);
+    expect(stateAt(6000)).toBe('alive');
+    const accused = [{ peer: 'x', incarnation: 1, beat: 2 }];
+    detector.record('n0', { ...first, accused }, 6000);
+    detector.record('n1', { ...first, accused }, 6000);
+    expect(stateAt(15_000)).toBe('suspect');
+    expect(stateAt(17_000)).toBe('failed');
+  });
+
+  test.each([
+    [100, 'failed'],
+    [1200, 'suspect'],
+  ])('alone, on a node that steps every %i ms, is %s after 30 s', (everyMs, state) => {
+    const { detector } = accusedAmong(30);
+    for (const name of namesOf(30)) detector.record(name, first, 0);
+    for (let nowMs = 0; nowMs <= 30_000; nowMs += everyMs) {
+      detector.heard('other', nowMs);
+      detector.step(nowMs);
+      if (nowMs < 10_000) expect(detector.view('x')?.state).toBe('suspect');
+    }
+    expect(detector.view('x')?.state).toBe(state);
+  });
+
   test('stays failed when the accuser restarts much later, until it publishes a record', () => {
     const { detector, stateAt } = accusedAmong(30);
     expect(stateAt(100_000)).toBe('failed');
