@@ -3,6 +3,7 @@
  * folders that are there already, told and asked over the process's channel. Runs bundled, with
  * counters of what gossip sends planted into the bundle.
  */
+import { appendFileSync } from 'node:fs';
 import { createAgent } from '../../src/agent/agent.ts';
 import type { Agent } from '../../src/http/agent.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
@@ -62,6 +63,14 @@ let lagMs = 0;
 
 const say = (said: AgentMessage): void => void process.send?.(said);
 
+/** All processes append to one file, with times from one clock. */
+function trace(node: string, type: string, data: unknown): void {
+  const file = process.env.SCALE_TRACE;
+  if (file === undefined) return;
+  const atMs = Math.round(machineMonoMs());
+  appendFileSync(file, `${JSON.stringify({ atMs, node, type, data })}\n`);
+}
+
 async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   const flags = {
     role,
@@ -85,8 +94,10 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
     const [, state] = /^member-(alive|suspect|failed|left)$/.exec(type) ?? [];
     if (state !== undefined) states.set(`${name} ${(data as { name: string }).name}`, state);
     if (type === 'state-changed' || type === 'acting-changed') changedMs.set(name, machineMonoMs());
+    if (state !== undefined || type === 'acting-changed') trace(name, type, data);
     if (type === 'member-failed') failures.set(name, (failures.get(name) ?? 0) + 1);
   });
+  trace(name, 'starting', {});
   await agent.start();
   say({ type: 'started', name });
 }

@@ -3,6 +3,7 @@
 // - sizes: 5, 25 and 100 agents. Each voter and the first leecher has a process, and the rest share
 //   three. It measures the join, the cost of resting, and after kill -9 of the leader how long it
 //   takes until all follow the same new one and call the killed one failed. --rounds gives the kills.
+//   SCALE_TRACE=FILE records who suspected whom, on whose word and why.
 import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, openSync, rmSync } from 'node:fs';
