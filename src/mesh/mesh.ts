@@ -83,7 +83,7 @@ export function createOnDemandLinks(deps: {
   readonly monoMs: () => Ms;
   readonly connected: (peer: PeerId) => boolean;
   /** Settles when the dial is over. */
-  readonly dial: (peer: PeerId) => Promise<void>;
+  readonly dial: (peer: PeerId) => Promise<unknown>;
 }): OnDemandLinks {
   const under = new Map<PeerId, Promise<void>>();
   const failedMs = new Map<PeerId, Ms>();
@@ -263,12 +263,12 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     if (change === 'closed') reconnector.closed(peer);
   }
 
-  async function dial(peer: PeerId, urgent: boolean): Promise<void> {
+  async function dial(peer: PeerId, urgent: boolean): Promise<'refused' | undefined> {
     const addresses = awayFrom(host, peers.get(peer)?.addresses ?? []);
     try {
       if (urgent) {
         const probes = await probePorts(addresses, tcpProbeTimeoutMs);
-        if (probes === 'refused') return;
+        if (probes === 'refused') return probes;
         if (probes === 'accepted') handlers.onLink(peer, 'listening');
       }
       await dialPeer(host, peer, addresses);
@@ -276,6 +276,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       // Whether it failed is decided by whether there is a connection now, not by the error.
       deps.log?.({ type: 'dial-failed', peer, reason: asAgentError(error).message });
     }
+    return undefined;
   }
 
   function choose(refresh: boolean): void {

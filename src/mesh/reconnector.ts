@@ -33,9 +33,9 @@ export interface ReconnectorDeps {
   readonly connected: (peer: PeerId) => boolean;
   /**
    * Settles when the dial is over; its error is only counted. `urgent`: consensus waits for what
-   * comes of it.
+   * comes of it. `refused`: the peer's port is closed.
    */
-  readonly dial: (peer: PeerId, urgent: boolean) => Promise<void>;
+  readonly dial: (peer: PeerId, urgent: boolean) => Promise<'refused' | undefined>;
   /** Whether a link that has just closed can wait for its redial. @default false */
   readonly canWait?: () => boolean;
   readonly onFailed: (peer: PeerId) => void;
@@ -103,15 +103,20 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
     }
     target.dialing = true;
     counts.dials_total += 1;
-    void deps.dial(peer, urgent).then(() => settled(peer, target));
+    void deps.dial(peer, urgent).then((end) => settled(peer, target, end === 'refused'));
   }
 
-  function settled(peer: PeerId, target: Target): void {
+  function settled(peer: PeerId, target: Target, isRefused: boolean): void {
     target.dialing = false;
     if (stopped || deps.connected(peer)) return;
     target.failures += 1;
     counts.dials_failed_total += 1;
     deps.onFailed(peer);
+    // A closed port would refuse the next redial too, and an election waits for that.
+    for (; isRefused && target.fast > 0; target.fast -= 1) {
+      target.failures += 1;
+      deps.onFailed(peer);
+    }
     if (targets.get(peer) !== target) return;
     if (target.fast > 0) attempt(peer, target);
     else schedule(peer, target, redialMs(target.failures, deps.prng));

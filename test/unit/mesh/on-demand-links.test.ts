@@ -10,7 +10,7 @@ describe('dialling on demand', () => {
     const onDemand = createOnDemandLinks({
       monoMs: () => nowMs,
       connected: () => isLinked,
-      dial: () => new Promise((resolve) => dials.push(resolve)),
+      dial: () => new Promise<void>((resolve) => dials.push(resolve)),
     });
     const both = [onDemand.to('a', 60_000), onDemand.to('a', 60_000)];
     expect(dials).toHaveLength(1);

@@ -9,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-function build(self = 'a', canWait = false) {
+function build(self = 'a', canWait = false, end?: 'refused') {
   const connected = new Set<string>();
   const dials: { peer: string; atMs: number; urgent: boolean }[] = [];
   const failed: string[] = [];
@@ -22,6 +22,7 @@ function build(self = 'a', canWait = false) {
     connected: (peer) => connected.has(peer),
     dial: async (peer, urgent) => {
       dials.push({ peer, atMs: monoMs(), urgent });
+      return end;
     },
     canWait: () => canWait,
     onFailed: (peer) => failed.push(peer),
@@ -47,6 +48,17 @@ describe('after a steady link closes', () => {
     expect(gaps[0]).toBeLessThan(500);
     expect(Math.max(...gaps)).toBeLessThanOrEqual(5001);
     expect(dials.length).toBeLessThan(30);
+  });
+
+  test('a closed port fails both redials at once', async () => {
+    const { connected, dials, failed, reconnector } = build('a', false, 'refused');
+    connected.add('b');
+    reconnector.setTargets(['b']);
+    connected.delete('b');
+    reconnector.closed('b');
+    await vi.advanceTimersByTimeAsync(0);
+    expect(dials).toHaveLength(1);
+    expect(failed).toEqual(['b', 'b']);
   });
 
   test('one that can wait is dialled after the election', async () => {
