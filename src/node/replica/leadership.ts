@@ -36,6 +36,11 @@ export function createLeadership(self: PeerId, clock: Clock): Leadership {
   let heardMs: Ms | null = null;
   let denied = false;
   const listeners: ((view: LeaderView) => void)[] = [];
+
+  function notify(): void {
+    for (const listener of listeners) listener(view);
+  }
+
   return {
     view: () => view,
     denied: () => denied,
@@ -49,7 +54,9 @@ export function createLeadership(self: PeerId, clock: Clock): Leadership {
       const since = same ? view.since : new Date(clock.wallMs()).toISOString();
       view = { state, term, leader, since: leader === null ? null : since, reason };
       if (!same && leader !== null && leader !== self) heardMs = clock.now().monoMs;
-      for (const listener of listeners) listener(view);
+      // A new leader's first frames leave from a microtask, and must not wait for its services.
+      if (state === 'leader') queueMicrotask(notify);
+      else notify();
     },
     heard: (from) => {
       if (from === view.leader) heardMs = clock.now().monoMs;
