@@ -8,7 +8,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { PreVote, Release, Vote, VoteCode } from '../wire/consensus-message.ts';
 import type { Certificate } from '../wire/member.ts';
 import { castAdvanceVote, saveHardState } from './advance-vote.ts';
-import { becomeFollower, noteFollowed, startPreVote } from './election.ts';
+import { askPreVotes, becomeFollower, noteFollowed, startPreVote } from './election.ts';
 import { unfitReason } from './leader-fitness.ts';
 import { leaseValid } from './lease.ts';
 import { isGone, type LinkChange } from './links.ts';
@@ -125,12 +125,24 @@ function answerPreVote(
   const code = decidePreVote(core, from, message, shown);
   const promiseMs = core.promises.remainingMs(from, message.consent, core.now.monoMs);
   reply(core, from, message, { code, promiseMs });
-  if (code !== 'veto') return code;
+  if (code === 'veto') followVeto(core, from);
+  return code;
+}
+
+/** A veto holds only if a pre-vote follows it. */
+function followVeto(core: RaftState, vetoed: PeerId): void {
+  const { monoMs } = core.now;
   const { preVoteSentMs, campaign } = core.election;
   const asking = campaign?.kind === 'pre-vote' && !campaign.ended;
-  const fresh = core.now.monoMs - preVoteSentMs < pauseMs(core);
-  if (!(asking && fresh)) startPreVote(core, 'veto');
-  return code;
+  if (asking && monoMs - preVoteSentMs < pauseMs(core)) return;
+  // On a busy machine the answers are late, and a new round would discard them.
+  const awaitsAnswer =
+    asking &&
+    campaign.release === null &&
+    !campaign.answers.has(vetoed) &&
+    monoMs - campaign.startedMs < core.options.timing.heartbeatMs;
+  if (awaitsAnswer) askPreVotes(core, campaign);
+  else startPreVote(core, 'veto');
 }
 
 function decidePreVote(

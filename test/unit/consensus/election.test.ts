@@ -92,4 +92,24 @@ describe('the silence of a leader', () => {
     a.waitUntil(beatMs + lateMs + electionMsMax);
     expect(a.status()).toMatchObject({ state: 'candidate', leader: null });
   });
+
+  test.each([
+    [20, 3],
+    [heartbeatMs, 2],
+  ])('a grant that follows a veto %i ms into the pre-vote leads to term %i', (lateMs, term) => {
+    const a = following(0);
+    const askedMs = beatMs + electionMsMax;
+    const sent = a.waitUntil(askedMs).messages.map(({ message }) => message);
+    const asked = sent.find((message) => message.type === 'pre-vote');
+    if (asked === undefined) throw new Error('a does not campaign');
+    a.waitUntil(askedMs + lateMs);
+    const toRival = a.hear('c', asked).messages.filter(({ to }) => to === 'c');
+    expect(toRival).toMatchObject([
+      { message: { code: 'veto' } },
+      { message: { type: 'pre-vote' } },
+    ]);
+    const grant = { ...grantOf(log), type: 'pre-vote-reply', asked: 3, round: asked.round };
+    a.hear('c', grant as ReturnType<typeof grantOf>);
+    expect(a.status().term).toBe(term);
+  });
 });
