@@ -2,7 +2,7 @@
  * Fetches blocks from members. A lookup finds the providers of a root. A fetch then asks one
  * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
  * disconnects, stops responding or keeps sending what was not asked for. When it has tried all
- * connected providers, it dials the others.
+ * connected providers, it dials the others. One that has gone quiet is asked last.
  *
  * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
  * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
@@ -39,6 +39,8 @@ const queueMax = 10_000;
 export const blockBytesGuess = 1024 * 1024;
 const singleBytesMin = 16 * 1024;
 const nodeBytesGuess = 64 * 1024;
+/** A provider that sends nothing for this long may be frozen, and others get its wants. */
+const quietMs: Ms = 1000;
 const silentMsMax: Ms = 15_000;
 /** A provider that sends bytes, but answers no want within these limits, is given up too. */
 const unansweredMsMax: Ms = 100_000;
@@ -98,6 +100,8 @@ interface PeerState {
   /** Blocks that no want waited for, since the last answer. Those of cancelled wants are normal. */
   unwantedBytes: number;
   draining: boolean;
+  /** It has sent nothing since it let a want wait for `quietMs`. */
+  isQuiet: boolean;
 }
 
 export interface ExchangeDeps extends Omit<LinkDeps, 'onSettled'> {
@@ -142,10 +146,19 @@ export function createBlockExchange(
         answeredMs: monoMs(),
         unwantedBytes: 0,
         draining: false,
+        isQuiet: false,
       };
       peers.set(peer, state);
     }
     return state;
+  }
+
+  const isAnswering = (peer: string): boolean => peers.get(peer)?.isQuiet !== true;
+
+  function heard(peer: string): void {
+    const state = stateOf(peer);
+    state.receivedMs = monoMs();
+    state.isQuiet = false;
   }
 
   /** Starts the provider's time for its next answer. */
@@ -198,9 +211,11 @@ export function createBlockExchange(
   function choose(want: BlockWant, connected: readonly string[]): string | null | 'none' {
     const untried = connected.filter((peer) => !want.tried.has(peer));
     if (untried.length === 0) return 'none';
-    const likely = untried.filter((peer) => want.session.peers.has(peer));
+    const answering = untried.filter(isAnswering);
+    const able = answering.length > 0 ? answering : untried;
+    const likely = able.filter((peer) => want.session.peers.has(peer));
     let best: string | null = null;
-    for (const peer of likely.length > 0 ? likely : untried) {
+    for (const peer of likely.length > 0 ? likely : able) {
       const state = stateOf(peer);
       if (state.draining) continue;
       if (best === null || state.bytes < stateOf(best).bytes) best = peer;
@@ -235,15 +250,28 @@ export function createBlockExchange(
     pump();
   }
 
+  /** The provider gets a want back if no other has the block. */
+  function passOver(state: PeerState): void {
+    state.isQuiet = true;
+    const others = links.connected().filter(isAnswering);
+    for (const want of [...state.wants.values()]) {
+      if (others.every((peer) => want.tried.has(peer))) continue;
+      unassign(want, false);
+      waiting.add(want);
+    }
+  }
+
   function tick(): void {
     const isIdle = wants.size === 0 && lookups.isEmpty();
     const nowMs = monoMs();
     for (const [peer, state] of peers) {
+      if (state.wants.size === 0) continue;
       const isStalled =
         nowMs - state.receivedMs > silentMsMax ||
         nowMs - state.answeredMs > unansweredMsMax ||
         state.unwantedBytes > unwantedBytesMax;
-      if (state.wants.size > 0 && isStalled) dropPeer(peer);
+      if (isStalled) dropPeer(peer);
+      else if (nowMs - state.receivedMs > quietMs) passOver(state);
     }
     if (hasReceived) for (const want of waiting.interleaved()) want.onQueued?.();
     hasReceived = false;
@@ -273,11 +301,11 @@ export function createBlockExchange(
 
   const handlers: HostHandlers = {
     onBytes: (from) => {
-      stateOf(from).receivedMs = monoMs();
+      heard(from);
       lookups.heard(from);
     },
     onBlock: (from, cid, bytes) => {
-      stateOf(from).receivedMs = monoMs();
+      heard(from);
       lookups.answer(from, cid, true);
       const want = wants.get(blockKey(cid));
       if (want === undefined) {
@@ -295,7 +323,7 @@ export function createBlockExchange(
       pump();
     },
     onPresence: (from, cid, has) => {
-      stateOf(from).receivedMs = monoMs();
+      heard(from);
       lookups.answer(from, cid, has);
       const want = wants.get(blockKey(cid));
       if (has || want?.peer !== from) return;

@@ -235,3 +235,36 @@ test.each([
   }
   expect(await fetched).toMatchObject({ code: 'unavailable' });
 });
+
+test('a provider that has gone quiet is asked only for blocks that no other has', async () => {
+  const wanted: string[] = [];
+  exchange.stop();
+  exchange = exchangeOn({
+    peerId: 'self',
+    addresses: () => [],
+    connected: () => true,
+    send: async (peer, wants) => {
+      for (const { kind } of wants) if (kind === 'block') wanted.push(peer);
+    },
+  });
+  exchange.setProviders(['frozen', 'other'].map((peerId) => ({ peerId, addresses: [] })));
+  const cid = await cidOf(0);
+  const [first] = await fetchBlocks(1);
+  pass(1250);
+  await nextTurn();
+  expect(wanted.splice(0)).toEqual(['frozen', 'other']);
+  exchange.handlers.onBlock('other', cid, block);
+  expect(await first).toBe(block);
+
+  const [second] = await fetchBlocks(1);
+  exchange.handlers.onPresence('other', cid, false);
+  await nextTurn();
+  pass(5000);
+  await nextTurn();
+  expect(wanted.splice(0)).toEqual(['other', 'frozen']);
+  exchange.handlers.onBlock('frozen', cid, block);
+  expect(await second).toBe(block);
+
+  await fetchBlocks(1);
+  expect(wanted).toEqual(['frozen']);
+});
