@@ -71,7 +71,7 @@ export interface StopImpact {
 
 export interface LeaderServices {
   report(args: { from: PeerId; report: Report }): ReportAnswer;
-  /** Where the copies of these pins are. `awaited`: a client has been waiting for them. */
+  /** Where the copies of these pins are. Only a write sets `awaited`: true once it has waited. */
   copies(args: {
     cids: readonly CidText[];
     names?: Readonly<Record<CidText, string>> | undefined;

@@ -107,6 +107,21 @@ function* releasedOf(
   return stored.filter((_, at) => pins[at] === null).map(completeStatus);
 }
 
+/** Whether the nodes that have answered have `min` verified copies of each pin. */
+function areEnough(
+  pins: readonly PinRecord[],
+  answers: ReadonlyMap<PeerId, readonly CopyStatus[]>,
+  cluster: Cluster,
+): boolean {
+  const nodes = [...cluster.nodes.values()].flatMap((node) => {
+    const answer = answers.get(node.peer);
+    return answer === undefined ? [] : withAnswer(node, answer, cluster.nowMs);
+  });
+  return pins.every(
+    (pin) => nodes.filter((node) => isVerified(copyStateOf(pin, node, cluster))).length >= pin.min,
+  );
+}
+
 export function* knownCopies(context: LeaderContext, question: Question): Procedure<CopiesAnswer> {
   const { runtime } = context;
   const readIndex = context.appliedIndex();
@@ -114,6 +129,10 @@ export function* knownCopies(context: LeaderContext, question: Question): Proced
   const found = yield* pinsFor(context, question);
   const pins = [...found.values()];
   const answers = new Map<PeerId, readonly CopyStatus[]>();
+  const before = context.cluster();
+  const ended = runtime.signal();
+  // A write waits for `min` copies, and not for the slowest holder. A listing shows them all.
+  const isOfWrite = question.awaited !== undefined;
   function* ask(node: NodeView): Procedure {
     const own = pins.filter((pin) => concerns(pin, node)).map(({ cid }) => cid);
     if (own.length === 0 || node.state !== 'alive' || node.claim.type === 'listing') return;
@@ -121,8 +140,14 @@ export function* knownCopies(context: LeaderContext, question: Question): Proced
     const held = yield* runtime.call('holdings', asked);
     const lacking = pins.filter((pin) => pin.positions && !held.some(({ cid }) => cid === pin.cid));
     answers.set(node.peer, [...held, ...(yield* releasedOf(context, node.peer, lacking))]);
+    if (isOfWrite && areEnough(pins, answers, before)) ended.raise();
   }
-  yield* runtime.all([...context.cluster().nodes.values()].map(ask));
+  function* askAll(): Procedure {
+    yield* runtime.all([...before.nodes.values()].map(ask));
+    ended.raise();
+  }
+  runtime.spawn('the holders were not asked for their copies', askAll());
+  yield* ended.wait(Infinity);
   const cluster = context.cluster();
   const views = [...cluster.nodes.values()];
   const nodes = views.map((node) => {
