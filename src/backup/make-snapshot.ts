@@ -62,11 +62,12 @@ function generationFor({ generations }: Repository, isNew: boolean): Generation 
 const rootsIn = (listFile: string): AsyncGenerator<ListedRoot> =>
   rootsOf(listEntriesOf(createReadStream(listFile), listFile));
 
+/** Never a name's current version: no edit of a name that has lost a block was ever whole. */
 async function excusedAmong(missing: ReadonlySet<string>, listFile: string): Promise<string[]> {
   const excused: string[] = [];
   if (missing.size === 0) return excused;
-  for await (const { cid, isExcusable } of rootsIn(listFile))
-    if (isExcusable && missing.has(cid)) excused.push(cid);
+  for await (const { cid, isExcusable, currentOf } of rootsIn(listFile))
+    if (isExcusable && currentOf.length === 0 && missing.has(cid)) excused.push(cid);
   return excused;
 }
 

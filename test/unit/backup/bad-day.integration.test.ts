@@ -146,3 +146,13 @@ test('a flipped bit in any row of the cache has it built again', async () => {
     expect(await fake.backUp()).toMatchObject({ sentBlocks: 0, problems: [] });
   }
 });
+
+test('a name that lacks a block keeps the snapshot incomplete, also if it was never whole', async () => {
+  const fake = await fakeCluster();
+  const cid = await fake.setName('a', { lost: fake.file(1), added: fake.file(2) });
+  fake.blocks.delete(fake.file(1));
+  fake.unpin(cid);
+  fake.bench.run({ ...pin(cid), bytes: null, blocks: null });
+  expect(isComplete((await fake.backUp()).manifest)).toBe(false);
+  expect((await fake.cli('backup', 'verify')).code).toBe(9);
+});
