@@ -54,7 +54,7 @@ function firstLines<Item>(items: readonly Item[], textOf: (item: Item) => string
 
 export const lossesText = (what: string, losses: readonly Loss[]): string =>
   firstLines(shownLosses(losses), ({ path, olderIn }) => {
-    const shown = clean(`${what.replace(/\/+$/, '')}/${path}`);
+    const shown = clean(`${what}/${path}`);
     return olderIn === null ? `  LOST  ${shown}\n` : `  OLDER ${shown}, from snapshot ${olderIn}\n`;
   });
 

@@ -47,6 +47,9 @@ function wantedOf(text: string): Wanted {
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
 }
 
+/** The paths of losses begin here. */
+const rootText = ({ type, id }: Wanted): string => (type === 'name' ? `@${id}` : id);
+
 async function restorePin(
   found: Found,
   listed: Listed | undefined,
@@ -75,11 +78,12 @@ function hintAtOlder(states: readonly State[], taken: State): string[] {
   return [`was different at ${createdAt}; --snapshot ${id} restores that`];
 }
 
-function notesOn({ skipped: [newer], losses, lastWhole }: Restorable): string[] {
+function notesOn({ skipped: [newer], losses, lastWhole }: Restorable, { path }: Wanted): string[] {
   const notes: string[] = [];
   if (newer) {
     const fate = newer.wasSaved ? 'is lost in the target' : 'was never saved';
-    notes.push(`had a newer state at ${snapshotText(newer.snapshot)}, which ${fate}`);
+    const had = path.length === 0 || newer.wasSaved ? 'had' : 'may have had';
+    notes.push(`${had} a newer state at ${snapshotText(newer.snapshot)}, which ${fate}`);
   }
   if (losses.length > 0 && lastWhole?.isCurrent) {
     const { id, createdAt } = lastWhole.snapshot.manifest;
@@ -155,7 +159,7 @@ async function attempt(
     : restorePin(found, listed, wanted));
   const hints =
     path.length === 0 && restored.notes.includes(unchanged) ? hintAtOlder(states, state) : [];
-  const notes = [...restored.notes, ...hints, ...notesOn(left)];
+  const notes = [...restored.notes, ...hints, ...notesOn(left, wanted)];
   return { left, restored: { ...restored, notes, snapshot }, damage };
 }
 
@@ -196,7 +200,7 @@ async function restoreAll(
     if (!options.json)
       io.out(
         `${only} from ${snapshotText(snapshot)} ${notes.join(`\n${only} `)}\n` +
-          lossesText(only, left.losses),
+          lossesText(rootText(wanted), left.losses),
       );
     const skipped = [...new Set(left.skipped.map((state) => state.snapshot.manifest.id))];
     results.push({

@@ -156,3 +156,17 @@ test('a name that lacks a block keeps the snapshot incomplete, also if it was ne
   expect(isComplete((await fake.backUp()).manifest)).toBe(false);
   expect((await fake.cli('backup', 'verify')).code).toBe(9);
 });
+
+test('a restore of a path names lost files rightly, and claims no change that it has not seen', async () => {
+  const fake = await fakeCluster();
+  const kept = { 'sub/kept': fake.file(2) };
+  await fake.setName('a', { ...kept, 'sub/lost': fake.file(1) });
+  fake.blocks.delete(fake.file(1));
+  await fake.backUp();
+  const { textOfOnly } = await restoreForms(fake);
+  expect(await textOfOnly('@a/sub')).toContain('LOST  @a/sub/lost');
+  await fake.setName('a', kept);
+  await fake.setName('b', { x: fake.file(3) });
+  await fake.backUp({ only: ['b'] });
+  expect(await textOfOnly('@a/sub/kept')).toContain('may have had a newer state');
+});

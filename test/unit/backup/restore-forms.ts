@@ -85,6 +85,9 @@ export async function restoreForms(fake: Fake) {
   }
 
   return {
+    /** What `only` prints for a person. */
+    textOfOnly: async (what: string) =>
+      (await fake.cli('restore', '--only', what, '--url', agent.url, '--token', 'token')).out,
     /** Into a cluster without that name. */
     async only(what: string, ...flags: string[]) {
       const ended = await into('--only', what, ...flags);
