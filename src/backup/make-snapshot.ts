@@ -132,7 +132,8 @@ async function sendSnapshot(
     throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
   if (repository.generations.length === 0) await checkKey(repository);
   const healed = await heal(history, index);
-  if (!files.has(paths.keyCopy)) await target.put(paths.keyCopy, () => [repository.sealedKey]);
+  const needsKeyCopy = !files.has(paths.keyCopy);
+  if (needsKeyCopy) await target.put(paths.keyCopy, () => [repository.sealedKey]);
 
   const writer = createPackWriter(repository, generation, index, options.packBytes);
   const deps = { ...source, writer, onProgress: options.onBegin(facts.bytes, writer.sent) };
@@ -154,7 +155,9 @@ async function sendSnapshot(
   };
   const packFiles = manifest.packs.flatMap((pack) => [paths.pack(pack), paths.index(pack)]);
   const needed = [...packFiles, ...catalogs, list];
-  await checkFiles(repository, new Map(needed.map((path) => [path, files.get(path)])));
+  const sizes = new Map(needed.map((path) => [path, files.get(path)]));
+  if (needsKeyCopy) sizes.set(paths.keyCopy, repository.sealedKey.length);
+  await checkFiles(repository, sizes);
   await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
   const key = (await readRaw(target, keyPath)) ?? (await readRaw(target, paths.keyCopy));
   if (key === null) throw lostMeanwhile(target, keyPath);

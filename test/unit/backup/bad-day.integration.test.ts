@@ -170,3 +170,15 @@ test('a restore of a path names lost files rightly, and claims no change that it
   await fake.backUp({ only: ['b'] });
   expect(await textOfOnly('@a/sub/kept')).toContain('may have had a newer state');
 });
+
+test('a run fails if its new generation is pruned before the first pack', async () => {
+  const fake = await fakeCluster();
+  await fake.backUp();
+  const put: Target['put'] = async (path, open) => {
+    await fake.target.put(path, open);
+    if (path === 'g2/key.age') await fake.cli('backup', 'prune');
+  };
+  await expect(fake.backUp({ to: { ...fake.target, put }, isNewGeneration: true })).rejects.toThrow(
+    'lost g2/key.age',
+  );
+});
