@@ -60,6 +60,7 @@ export type BackupStatus = Answer<'BackupStatus'>;
 
 export interface CompleteBackup {
   readonly snapshot: string;
+  readonly targetId?: string | undefined;
   /** The time since its snapshot was taken. */
   readonly tookMs: Ms;
   /** The names that it is limited to, or null. */

@@ -20,6 +20,7 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
     const isFromFuture = ageMs < -skewMsMax;
     return {
       snapshot: last?.snapshot ?? null,
+      ...(last?.targetId && { targetId: last.targetId }),
       at: last && timeText(last.atMs),
       ageMs: isFromFuture ? -ageMs : Math.max(0, ageMs),
       ...(isFromFuture && { isFromFuture }),
@@ -28,8 +29,12 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
 
   return {
     status,
-    record: async ({ snapshot, tookMs, only }, timeoutMs) => {
-      const last = { snapshot, atMs: Math.max(0, wallMs() - tookMs) };
+    record: async ({ snapshot, targetId, tookMs, only }, timeoutMs) => {
+      const last = {
+        snapshot,
+        atMs: Math.max(0, wallMs() - tookMs),
+        ...(targetId && { targetId }),
+      };
       await rows.update(
         'backup',
         (row) => {

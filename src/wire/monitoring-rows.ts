@@ -77,7 +77,10 @@ export const monitoringRowSchemas = {
   silences: z.looseObject({ silences: listOf(silence) }),
   alerts: z.looseObject({ alerts: listOf(alert), deliveries: listOf(delivery) }),
   backup: z.looseObject({
-    last: z.looseObject({ snapshot: z.string(), atMs: wallMs }).nullable().catch(null),
+    last: z
+      .looseObject({ snapshot: z.string(), atMs: wallMs, targetId: z.string().optional() })
+      .nullable()
+      .catch(null),
     /** `only`: the names that the timer's backups are limited to. */
     schedule: z
       .looseObject({ sinceMs: wallMs, only: z.array(z.string()).nullable() })

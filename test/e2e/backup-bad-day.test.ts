@@ -124,6 +124,18 @@ test('a flipped bit is an incident until a run heals it, and costs a restore onl
   await expect.poll(incidents, deadline).not.toContain('backup-damaged');
 });
 
+test('a snapshot that has vanished is missed in its own target, and in no other', async () => {
+  const { snapshot } = await backUp();
+  for (const file of globSync(join(target, `g*/snapshots/${snapshot}.*`))) rmSync(file);
+  for (const words of ['backup verify', 'backup ls', 'restore --only @docs'])
+    expect(await run(node, ...words.split(' '), ...from)).toMatchObject({
+      exit: 9,
+      err: expect.stringContaining(`lacks snapshot ${snapshot}`),
+    });
+  await cli(node, 'backup', '--to', newFolder());
+  await cli(node, 'backup', 'ls', ...from);
+});
+
 if (runsWholeTables)
   test('a cluster that has lost its blocks gets the last saved state back', async () => {
     await put(node, '@docs/saved');

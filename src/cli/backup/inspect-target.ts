@@ -17,7 +17,7 @@ import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { lacksText, shownLack } from './lack-text.ts';
-import { damageText, reportDamage } from './target-contents.ts';
+import { damageText, reportDamage, vanishedText } from './target-contents.ts';
 import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 
 const pinsShownMax = 20;
@@ -31,7 +31,11 @@ function stateText({ snapshot: { manifest }, isIntact }: CheckedSnapshot): strin
   return (isIntact ? made : 'DAMAGED') + (names ? `, only ${firstOf(names, 3)}` : '');
 }
 
-async function list({ repository, workspace }: Unlocked, options: Options): Promise<Outcome> {
+async function list(
+  { repository, workspace }: Unlocked,
+  options: Options,
+  io: Io,
+): Promise<Outcome> {
   const history = await readHistory(repository, workspace.folder);
   const verdict = await withContents(history, workspace, judgeByKnownDamage);
   const checked = verdict.snapshots.toReversed();
@@ -71,7 +75,10 @@ async function list({ repository, workspace }: Unlocked, options: Options): Prom
   return {
     value: { target: target.shown, clusterId, snapshots, generations, problems, lacking },
     text: table + sizes.join('') + forecastText(verdict, options),
-    lacks: verdict.awaitsRun || history.unread.length > 0 ? damageText(repository, problems) : null,
+    lacks:
+      verdict.awaitsRun || history.unread.length > 0
+        ? damageText(repository, problems)
+        : await vanishedText(history, options, io),
   };
 }
 
@@ -111,7 +118,7 @@ async function verify(
   const incomplete =
     snapshots.length === 0
       ? `${target.shown} has no snapshot yet`
-      : incompleteText(history.snapshots);
+      : ((await vanishedText(history, options, io)) ?? incompleteText(history.snapshots));
   const text =
     problems.map((problem) => `${problem}\n`).join('') +
     verdict.snapshots.map(affectedText).join('') +

@@ -3,9 +3,10 @@ import { faultsOf, markFaults, unmarkedFaultsOf } from '../../backup/damage.ts';
 import { type History, readHistory, unreadNewer } from '../../backup/history.ts';
 import { idOfTarget, type Repository } from '../../backup/repository.ts';
 import { exactly, type Scope, scopeOfAll } from '../../backup/saved-states.ts';
+import { isFull } from '../../backup/snapshots.ts';
 import { type Contents, withContents } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client, Status } from '../../client/index.ts';
 import { recordedAgentUrl } from '../../node/datadir/agent-url.ts';
 import { conditionTextMax } from '../../wire/monitoring-rows.ts';
 import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
@@ -13,6 +14,8 @@ import type { Io } from '../io.ts';
 import { firstOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { type Unlocked, withRepository } from './target-options.ts';
+
+const statusTimeoutMs = 3000;
 
 /** null ends an incident, and an absent field leaves it as it is. */
 interface Condition {
@@ -44,22 +47,54 @@ export function recordCondition(
   return client.putBackupCondition({ id: idOfTarget(repository), body }).then(Boolean, () => false);
 }
 
-/** For commands that need no agent. Resolves with whether the target's own cluster was told. */
-export async function reportDamage(
+/** For commands that need no agent. Resolves with null unless the target's own cluster answers. */
+async function withOwnCluster<T>(
+  { clusterId }: Repository,
+  options: Options,
+  io: Io,
+  work: (client: Client, status: Status) => Promise<T>,
+): Promise<T | null> {
+  const folder = localFolder(options, io.env);
+  const isGiven = options.url !== undefined || Boolean(io.env.BELLWETHER_URL);
+  const url = isGiven || folder === null ? undefined : recordedAgentUrl(folder);
+  if (!isGiven && !url) return null;
+  const connection = isGiven ? options : { ...options, data: String(folder) };
+  return withAgentClient(connection, io, async (client) => {
+    const status = await client.getStatus({}, { timeoutMs: statusTimeoutMs });
+    return status.cluster.id === clusterId ? work(client, status) : null;
+  }).catch(() => null);
+}
+
+/** Resolves with whether the cluster was told. */
+export function reportDamage(
   repository: Repository,
   problems: readonly string[],
   options: Options,
   io: Io,
 ): Promise<boolean> {
-  const folder = localFolder(options, io.env);
-  const isGiven = options.url !== undefined || Boolean(io.env.BELLWETHER_URL);
-  const url = isGiven || folder === null ? undefined : recordedAgentUrl(folder);
-  if (!isGiven && !url) return false;
-  const connection = isGiven ? options : { ...options, data: String(folder) };
-  return withAgentClient(connection, io, async (client) => {
-    if ((await client.getStatus()).cluster.id !== repository.clusterId) return false;
-    return recordCondition(client, repository, { damage: damageText(repository, problems) });
-  }).catch(() => false);
+  const damage = damageText(repository, problems);
+  return withOwnCluster(repository, options, io, (client) =>
+    recordCondition(client, repository, { damage }),
+  ).then(Boolean);
+}
+
+/** A target that has lost all files of its last snapshot looks sound. Only the cluster can tell. */
+export async function vanishedText(
+  { repository, snapshots }: History,
+  options: Options,
+  io: Io,
+): Promise<string | null> {
+  const last = await withOwnCluster(repository, options, io, async (_, { backup }) => backup);
+  if (!last?.snapshot || last.targetId !== idOfTarget(repository)) return null;
+  const id = last.snapshot;
+  // It may have been pruned after a run that could not be recorded.
+  if (snapshots.some((one) => isFull(one) && one.manifest.id >= id)) return null;
+  // A run may have ended since the target was opened.
+  for await (const { path } of repository.target.list()) if (path.includes(id)) return null;
+  return (
+    `${repository.target.shown} lacks snapshot ${id}, the last that the cluster sent there; ` +
+    'it has lost files, or is an older copy'
+  );
 }
 
 /** The snapshot of `--snapshot`, or else all. */
@@ -100,9 +135,13 @@ export function withRestoring(
     const outcome = await withContents(history, workspace, (contents) =>
       work({ ...unlocked, contents, scope, options, io }),
     ).finally(() => passOnDamage(repository, options, io));
-    const newer = scope.isExact ? [] : unreadNewer(history);
-    if (newer.length === 0) return outcome;
-    const doubt = `snapshot ${firstOf(newer, 3)} may be newer, but is lost or archived`;
+    if (scope.isExact) return outcome;
+    const newer = unreadNewer(history);
+    const doubt =
+      newer.length === 0
+        ? await vanishedText(history, options, io)
+        : `snapshot ${firstOf(newer, 3)} may be newer, but is lost or archived`;
+    if (doubt === null) return outcome;
     return { ...outcome, lacks: [outcome.lacks, doubt].filter(Boolean).join('; ') };
   });
 }

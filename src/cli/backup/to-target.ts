@@ -7,6 +7,7 @@ import { isDamage, lacksOf } from '../../backup/lacks.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
 import {
   claimRepository,
+  idOfTarget,
   openRepository,
   type Repository,
   reopenRepository,
@@ -16,7 +17,7 @@ import { isComplete } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
-import type { Client } from '../../client/index.ts';
+import { type Client, ClientError } from '../../client/index.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
@@ -113,10 +114,19 @@ async function record(
   { client, only }: Run,
   { manifest }: MadeSnapshot,
   tookMs: number,
+  targetId: string,
 ): Promise<string | null> {
   if (!isComplete(manifest))
     return `the snapshot is incomplete: ${lackOf(manifest)}. The rest is in it`;
-  return client.recordBackup({ body: { snapshot: manifest.id, tookMs, only } }).then(
+  const body = { snapshot: manifest.id, tookMs, only };
+  const recording = client
+    .recordBackup({ body: { ...body, targetId } })
+    .catch((thrown: unknown) => {
+      if (!(thrown instanceof ClientError) || thrown.code !== 'bad-request') throw thrown;
+      // An agent of release 0.5 refuses the field.
+      return client.recordBackup({ body });
+    });
+  return recording.then(
     () => null,
     (thrown: unknown) => `the snapshot is complete, but was not recorded: ${errorText(thrown)}`,
   );
@@ -134,8 +144,9 @@ async function sendAndRecord(run: Run, isNewGeneration: boolean): Promise<Record
       await recordCondition(run.client, await open(), { shortage: `${run.target.shown} is full` });
     throw thrown;
   });
-  const lacks = await record(run, made, Math.round(performance.now() - begunMs));
   const repository = await open();
+  const tookMs = Math.round(performance.now() - begunMs);
+  const lacks = await record(run, made, tookMs, idOfTarget(repository));
   const left = await damageLeft(run, made);
   const damage = left.length === 0 ? null : damageText(repository, left);
   const { shortage } = made.room;

@@ -2264,6 +2264,7 @@ export interface Operations {
     input: {
       body: {
         snapshot: string;
+        targetId?: string;
         /** The time since its snapshot was taken */
         tookMs: number;
         /** The names that it is limited to */
@@ -3003,6 +3004,8 @@ export interface HealthComponent {
 export interface BackupStatus {
   /** The last complete one; null if a timer has made none yet */
   snapshot: string | null;
+  /** The target that took that snapshot */
+  targetId?: string;
   /** When that snapshot was taken */
   at: string | null;
   /** The time since then, or else since the timer was installed */
@@ -4160,6 +4163,8 @@ export interface BackupState {
 export interface BackupStatus1 {
   /** The last complete one; null if a timer has made none yet */
   snapshot: string | null;
+  /** The target that took that snapshot */
+  targetId?: string;
   /** When that snapshot was taken */
   at: string | null;
   /** The time since then, or else since the timer was installed */

@@ -19,6 +19,7 @@ import { type Route, route } from '../server/route.ts';
 
 const cid = z.string().max(200);
 const params = z.object({ id: z.string().regex(/^[0-9a-f]{16}$/, 'It takes 16 hex digits') });
+const targetId = z.string().regex(/^[0-9a-f]{32}$/, 'It takes 32 hex digits');
 const only = z.array(nameField).max(1000).nullable().describe('The names that it is limited to');
 const wantedBlock = z.strictObject({
   cid,
@@ -84,6 +85,7 @@ export function createBackupTargetRoutes(
       access: 'write',
       body: z.strictObject({
         snapshot: z.string().min(1).max(64),
+        targetId: targetId.optional(),
         tookMs: z.int().min(0).describe('The time since its snapshot was taken'),
         only,
       }),
@@ -97,7 +99,7 @@ export function createBackupTargetRoutes(
       url: '/v1/backup/targets/{id}',
       summary: 'Records that a target is damaged or short of room; null ends that incident',
       access: 'write',
-      params: z.object({ id: z.string().regex(/^[0-9a-f]{32}$/, 'It takes 32 hex digits') }),
+      params: z.object({ id: targetId }),
       body: z.strictObject({ damage: condition, shortage: condition }),
       answers: state,
       handle: ({ params: { id }, body }) =>
