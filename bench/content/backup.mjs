@@ -17,7 +17,7 @@ export const isPeerOptional = true;
 
 const unmeasured = { seconds: 0, megabytes: 0 };
 const filesPerFolder = 100;
-const limits = { timesRestic: 2, changeBytes: 5e6, megabytes: 500 };
+const limits = { timesRestic: 2, restoreSpeed: 0.7, changeBytes: 5e6, megabytes: 500 };
 
 /** Random bytes, so that neither program gains from compression. Returns their number. */
 function writeFiles(folder, count, meanBytes) {
@@ -93,6 +93,8 @@ async function measure(cluster, { count, meanBytes, rounds, peer, say }) {
   const agentMegabytes = peakMegabytesOf({ pid: node.pid() });
   await cluster.signal('master-1', 'SIGTERM');
   for (const folder of [at('cache'), at('files'), node.data]) rmSync(folder, { recursive: true });
+  // The first restore must not pay for these deletions.
+  spawnSync('sync');
   const restore = await both(
     'restore',
     () => ours('restore', '--from', at('target'), '--key-file', at('key'), '--data', at('new')),
@@ -138,7 +140,8 @@ export async function run({ count = '100000', only, rounds, peer, say }) {
     const [backedUp, restored, changed, , command] = rows;
     const isWithin =
       peer &&
-      Math.max(backedUp.ratio, restored.ratio) <= limits.timesRestic &&
+      backedUp.ratio <= limits.timesRestic &&
+      1 / restored.ratio >= limits.restoreSpeed &&
       changed.ratio < 1 &&
       sentBytes < limits.changeBytes &&
       Math.max(command.ours, agentMegabytes) < limits.megabytes;
@@ -148,8 +151,9 @@ export async function run({ count = '100000', only, rounds, peer, say }) {
       // With few files, the start-up of the commands is all that is measured.
       ok: isWithin || !peer || how.count < 100_000,
       profileText:
-        `${isWithin ? 'Within' : 'Over'} the limits for 100,000 files: twice restic's time, less ` +
-        'than its time and 5 MB after one change, and 500 MB of memory.',
+        `${isWithin ? 'Within' : 'Over'} the limits for 100,000 files: twice restic's time for a ` +
+        'backup, 0.7 of its speed for a restore, less than its time and 5 MB after one change, ' +
+        'and 500 MB of memory.',
     };
   } finally {
     await cluster.stop();
