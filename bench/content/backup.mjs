@@ -93,8 +93,6 @@ async function measure(cluster, { count, meanBytes, rounds, peer, say }) {
   const agentMegabytes = peakMegabytesOf({ pid: node.pid() });
   await cluster.signal('master-1', 'SIGTERM');
   for (const folder of [at('cache'), at('files'), node.data]) rmSync(folder, { recursive: true });
-  // The first restore must not pay for these deletions.
-  spawnSync('sync');
   const restore = await both(
     'restore',
     () => ours('restore', '--from', at('target'), '--key-file', at('key'), '--data', at('new')),

@@ -8,7 +8,7 @@ import { normalised } from '../../../../src/cli/passphrase.ts';
 import { needs } from '../../../machine.ts';
 import { scratchHome } from '../command-line.ts';
 
-const manual = readFileSync(join(import.meta.dirname, '../../../../docs/recovery.md'), 'utf8');
+const manual = readFileSync(join(import.meta.dirname, '../../../../docs/backups.md'), 'utf8');
 
 test.for([
   ['bytes that are no text', Buffer.from([0xff, 0, 1, 0x0a])],
