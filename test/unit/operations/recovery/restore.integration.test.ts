@@ -104,7 +104,11 @@ test('a restored cluster deletes nothing on the word of its backup, and has no p
     expect(await ask('tombstones.get', { cid: removed })).toBeNull();
     expect(await ask('operations', {})).toEqual({ drains: [], pause: null, stopping: null });
     const schedule = { sinceMs: wallMs, only: ['site'] };
-    expect((await ask('index.get', backupRow))?.value).toEqual({ last: null, schedule });
+    expect((await ask('index.get', backupRow))?.value).toEqual({
+      last: null,
+      schedule,
+      targets: [],
+    });
   } finally {
     await close();
   }
