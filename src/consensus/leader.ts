@@ -272,8 +272,8 @@ export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
   }
   assert(index >= lead.termStart, 'a leader counts replicas only for its own entries');
   advanceCommit(core, index);
-  noteCommitted(core, lead);
   lead.dirty = true;
+  noteCommitted(core, lead);
   if (!lead.committedOwn) {
     lead.committedOwn = true;
     core.election.mayVeto = true;
