@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { wantedCid } from '../content/formats/cid-text.ts';
 import { lostPartsOf, noteSnapshotFaults } from './damage.ts';
-import { type History, unreadNewer } from './history.ts';
+import { type History, readManifest, unreadNewer } from './history.ts';
 import { lacksOf } from './lacks.ts';
 import { currentOf, type Generation } from './layout.ts';
 import { nullIfLost } from './repository.ts';
@@ -17,7 +17,7 @@ import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
 import { isFull, type Listed, type Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
-import { readBack, type VerifyOptions } from './verify-target.ts';
+import { readBack, readPacksBack, type VerifyOptions } from './verify-target.ts';
 
 /** A new generation pays once the current one is this many times as large as the new would be. */
 const growthMax = 1.25;
@@ -150,12 +150,32 @@ async function checkNewest(history: History, newest: Snapshot): Promise<void> {
   );
 }
 
+/**
+ * Reads the packs that hold what replaced the expired states: those written after the oldest expired
+ * snapshot, up to the first whole one that stays. A nightly job thus reads each night's packs once.
+ */
+async function readReplacements(
+  history: History,
+  { current, expired }: Expiry,
+  options: PruneOptions,
+): Promise<void> {
+  const own = history.snapshots.filter(({ generation }) => generation === current);
+  const oldest = own.findLast((one) => expired.includes(one));
+  if (oldest === undefined) return;
+  const next = own.findLast((one) => !expired.includes(one) && isFull(one));
+  const shared = new Set((await readManifest(history, oldest))?.packs);
+  const packs = (next && (await readManifest(history, next))?.packs) ?? history.packsOf(current);
+  const added = [...packs].filter((id) => !shared.has(id));
+  await readPacksBack(history, current, added, options);
+}
+
 async function checkedPlan(
   history: History,
   expiry: Expiry,
   options: PruneOptions,
 ): Promise<Omit<PrunePlan, 'hasClockJump'>> {
   const read = new Set<Generation>();
+  await readReplacements(history, expiry, options);
   for (;;) {
     await checkNewest(history, expiry.scope.snapshots[0]);
     const plan = await withContents(history, options.workspace, (contents) =>

@@ -19,7 +19,7 @@ import {
 } from './damage.ts';
 import { type History, readManifest } from './history.ts';
 import { damagedIn, isDamage, type Lack, lacksOf } from './lacks.ts';
-import type { Generation } from './layout.ts';
+import type { Generation, PackId } from './layout.ts';
 import { checkPack } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
 import { nullIfLost } from './repository.ts';
@@ -72,24 +72,34 @@ async function tryCatalog(
   await rm(file);
 }
 
-/** Reads and hashes all of a generation, and notes its faults. */
-export async function readBack(
-  history: History,
+/** Reads and hashes packs, and notes their faults. */
+export async function readPacksBack(
+  { repository }: History,
   generation: Generation,
-  { passphrase, onProgress }: VerifyOptions,
+  packs: Iterable<PackId>,
+  { onProgress }: VerifyOptions,
 ): Promise<void> {
-  const { repository } = history;
   function accepts({ key }: IndexEntry, bytes: Uint8Array): Promise<boolean> {
     onProgress(bytes.length);
     return matchesKey(blockKey(cidOfWalkKey(key)), bytes);
   }
-  for (const id of history.packsOf(generation)) {
+  for (const id of packs) {
     const problem = await checkPack(repository, generation, id, { accepts });
     if (problem !== null) generation.faults.set(id, problem);
   }
+}
+
+/** Reads all of a generation, and notes its faults. */
+export async function readBack(
+  history: History,
+  generation: Generation,
+  options: VerifyOptions,
+): Promise<void> {
+  const { repository } = history;
+  await readPacksBack(history, generation, history.packsOf(generation), options);
   const snapshots = history.snapshots.filter((one) => one.generation === generation);
   for (const snapshot of snapshots) await noteSnapshotFaults(repository, snapshot, 'all');
-  if (snapshots[0]) await tryCatalog(history, snapshots[0], passphrase);
+  if (snapshots[0]) await tryCatalog(history, snapshots[0], options.passphrase);
 }
 
 /** The damaged packs that the last run relied on, even if spares make up for them. */

@@ -182,6 +182,20 @@ test('the last backup of each name, and its last whole state, outlive their age'
   expect(await pruned(fake, '--keep-for', '1d')).toMatchObject({ snapshotIds: [needless], kept });
 });
 
+test('the last whole state stays even if nothing has found the damage of the later ones', async () => {
+  const fake = await fakeCluster();
+  await fake.setName('a', { x: fake.file(1) });
+  const [whole] = await nights(fake, 1);
+  const old = packsOf(fake, 1);
+  await fake.setName('a', { x: fake.file(2) });
+  await nights(fake, 2);
+  for (const pack of packsOf(fake, 1)) if (!old.includes(pack)) flipByte(pack, 300);
+  expect(await pruned(fake, '--keep-for', '1d')).toMatchObject({
+    snapshotIds: [],
+    kept: [expect.stringContaining(`${whole} stays, because the later ones lack parts of @a`)],
+  });
+});
+
 test('nothing goes while the newest snapshot is damaged, or an unread one may be young', async () => {
   const fake = await fakeCluster();
   const ids = await nights(fake, 3);
