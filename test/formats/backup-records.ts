@@ -1,0 +1,21 @@
+/** The backup records over a catalog that needs no cluster. */
+import { queries } from '../../src/catalog/queries.ts';
+import { createBackupRecords } from '../../src/monitoring/backup-record.ts';
+import { createSharedRows } from '../../src/monitoring/shared-rows.ts';
+import { createBench } from '../unit/catalog/log-writer.ts';
+
+export function openBackupRecords() {
+  const bench = createBench();
+  let appliedIndex = 0;
+  const rows = createSharedRows({
+    appliedIndex: () => ++appliedIndex,
+    query: async (_name, versions) => ({
+      value: queries['monitoring.changed'](bench.db, versions),
+      appliedIndex,
+    }),
+    catchUp: async () => undefined,
+    propose: async (command) => bench.run(command),
+    onChange: () => undefined,
+  });
+  return { catalog: bench.catalog, rows, records: createBackupRecords(rows, () => 1e12) };
+}
