@@ -4,7 +4,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { until } from '../../src/cli/demo/wait.ts';
@@ -32,6 +32,15 @@ function writeFiles(folder, count, meanBytes) {
     total += bytes;
   }
   return total;
+}
+
+/**
+ * Frees the space, but no inode. ext4 without a journal searches past recently freed inodes for
+ * each new file, which would slow whichever program runs next.
+ */
+function emptyFiles(folder) {
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
+    if (entry.isFile()) truncateSync(join(entry.parentPath, entry.name));
 }
 
 /** Runs a program, until what it has written is on the disk. Its memory is read ten times a second. */
@@ -92,11 +101,12 @@ async function measure(cluster, { count, meanBytes, rounds, peer, say }) {
   sayPeak();
   const agentMegabytes = peakMegabytesOf({ pid: node.pid() });
   await cluster.signal('master-1', 'SIGTERM');
-  for (const folder of [at('cache'), at('files'), node.data]) rmSync(folder, { recursive: true });
+  rmSync(at('cache'), { recursive: true });
+  for (const folder of [at('files'), node.data]) emptyFiles(folder);
   const restore = await both(
     'restore',
     () => ours('restore', '--from', at('target'), '--key-file', at('key'), '--data', at('new')),
-    () => restic('restore', 'latest', '--target', at('files')),
+    () => restic('restore', 'latest', '--target', at('restored')),
   );
   if (JSON.parse(restore.ours.out).blockBytes < bytes) throw new Error('the restore lacks blocks');
   return { bytes, first, changes, restore, agentMegabytes };
