@@ -132,8 +132,11 @@ test('a snapshot that has vanished is missed in its own target, and in no other'
       exit: 9,
       err: expect.stringContaining(`lacks snapshot ${snapshot}`),
     });
+  await expect.poll(incidents, deadline).toContain('backup-damaged');
   await cli(node, 'backup', '--to', newFolder());
   await cli(node, 'backup', 'ls', ...from);
+  await backUp();
+  await expect.poll(incidents, deadline).not.toContain('backup-damaged');
 });
 
 if (runsWholeTables)

@@ -78,7 +78,10 @@ export function reportDamage(
   ).then(Boolean);
 }
 
-/** A target that has lost all files of its last snapshot looks sound. Only the cluster can tell. */
+/**
+ * A target that has lost all files of its last snapshot looks sound. Only the cluster can tell, and
+ * it then gets an incident.
+ */
 export async function vanishedText(
   { repository, snapshots }: History,
   options: Options,
@@ -91,6 +94,7 @@ export async function vanishedText(
   if (snapshots.some((one) => isFull(one) && one.manifest.id >= id)) return null;
   // A run may have ended since the target was opened.
   for await (const { path } of repository.target.list()) if (path.includes(id)) return null;
+  await reportDamage(repository, [`snapshot ${id} has vanished`], options, io);
   return (
     `${repository.target.shown} lacks snapshot ${id}, the last that the cluster sent there; ` +
     'it has lost files, or is an older copy'
