@@ -3,7 +3,7 @@
  * that loses unsynced writes at any point. Nothing is durable before `sync` (contents) or `syncDir`
  * (names), and the store never assumes otherwise.
  */
-import { type BigIntStats, constants, promises as fs, statSync } from 'node:fs';
+import { type BigIntStats, constants, promises as fs } from 'node:fs';
 import { platform } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -110,8 +110,8 @@ function fileOf(handle: fs.FileHandle): DiskFile {
     isAt: (path) =>
       unless('ENOENT', false, async () => {
         own ??= await handle.stat(exact);
-        // The kernel keeps the path of an open file in memory, so this reads no disk.
-        const named = statSync(path, exact);
+        // Even the lookup of a cached path can block, on a mount that hangs.
+        const named = await fs.stat(path, exact);
         return own.dev === named.dev && own.ino === named.ino;
       }),
     close: () => handle.close(),

@@ -32,6 +32,19 @@ test('a file that can be made only once others are closed is made then', () =>
     expect(stdout.toString()).toBe('EMFILE made\n');
   }));
 
+test('a look at the path does not run on the event loop', () =>
+  withFolder(async (dir) => {
+    const path = join(dir, 'segment');
+    const file = await createDisk().create(path);
+    await file.isAt(path);
+    const looking = file.isAt(path);
+    // This runs once no promise reaction is left, and before any answer of the thread pool.
+    const drained = new Promise((resolve) => process.nextTick(resolve, 'pending'));
+    expect(await Promise.race([looking, drained])).toBe('pending');
+    expect(await looking).toBe(true);
+    await file.close();
+  }));
+
 test('which file is open is asked once; after that a look is one call', () =>
   withFolder(async (dir) => {
     const path = join(dir, 'segment');
