@@ -9,6 +9,7 @@
  * never reached a log. If the process ends first, the copy's lease decides (holder/leases.ts).
  */
 
+import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
@@ -161,7 +162,7 @@ export function createAdding(deps: AddingDeps): Adding {
   async function rootOf(
     stored: StoredItem,
     { options, seen, placement, relay }: Add,
-    { attempt, mayAllocate }: { readonly attempt: number; readonly mayAllocate: boolean },
+    { attempt, mayAllocate }: Proposal,
   ): Promise<StoredRoot> {
     const isHere = relay === null;
     const { isNew, ...item } = stored;
@@ -207,11 +208,11 @@ export function createAdding(deps: AddingDeps): Adding {
     let end: AddEnd = { type: 'refused', index: 0 };
     let entry: CommandResult = { ok: true, index: above, version: null, value: null };
     let isProposed = false;
-    let mayAllocate = true;
+    let proposal: Proposal = { attempt: 1, mayAllocate: true };
     const retry = { tookMs, before: async () => add.relay?.renew(cids) };
 
-    async function propose(command: Command, attempt: number): Promise<CommandResult> {
-      const idempotency = idempotencyOf(idempotencyKey, request, attempt);
+    async function propose(command: Command): Promise<CommandResult> {
+      const idempotency = idempotencyOfAdd(idempotencyKey, request, proposal);
       const batch: Command = { type: 'batch', commands: [...simpleCommandsOf(command)] };
       const how = { idempotency, timeoutMs: proposeTimeoutMs, isAdd: true };
       const result = await proposeLong(() => deps.propose(batch, how), retry).catch(
@@ -222,7 +223,7 @@ export function createAdding(deps: AddingDeps): Adding {
       );
       entry = result;
       isProposed = true;
-      mayAllocate &&= !isAllocationRefused(result);
+      proposal = proposalAfter(proposal, result);
       if (!result.ok) end = { type: 'refused', index: result.index };
       return result;
     }
@@ -233,11 +234,11 @@ export function createAdding(deps: AddingDeps): Adding {
     }
     let result: T;
     try {
-      result = await commit(propose, async (attempt) => {
+      result = await commit(propose, async () => {
         const [first, ...others] = await Promise.all(
-          items.map((item) => rootOf(item, add, { attempt, mayAllocate })),
+          items.map((item) => rootOf(item, add, proposal)),
         );
-        const planned = await plan([present(first, 'a root'), ...others], attempt);
+        const planned = await plan([present(first, 'a root'), ...others], proposal.attempt);
         return { ...planned, isAvoidable: isAllocationRefused };
       });
       end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
@@ -358,6 +359,31 @@ const shownAdd = ({ task, item, roots, entry }: AddResult<unknown>): object => (
   roots,
   result: entry,
 });
+
+/** Which of an add's entries is planned. A refused allocation does not use up an attempt. */
+interface Proposal {
+  readonly attempt: number;
+  readonly mayAllocate: boolean;
+}
+
+const proposalAfter = ({ attempt, mayAllocate }: Proposal, result: CommandResult): Proposal =>
+  mayAllocate && isAllocationRefused(result)
+    ? { attempt, mayAllocate: false }
+    : { attempt: attempt + 1, mayAllocate: true };
+
+/**
+ * A repeated add follows the stored refusals from key to key, until it finds its first result. So
+ * every release must derive the same keys.
+ */
+function idempotencyOfAdd(
+  key: string | null,
+  request: object,
+  { attempt, mayAllocate }: Proposal,
+): ProposeOptions['idempotency'] {
+  const usual = idempotencyOf(key, request, attempt);
+  if (usual === null || mayAllocate) return usual;
+  return { ...usual, key: `unallocated ${hash('sha256', usual.key, 'hex')}` };
+}
 
 interface Retry {
   /** How long the storing took. */

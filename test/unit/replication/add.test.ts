@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
@@ -228,6 +229,21 @@ test('an add whose allocation is refused goes on without it, under the same key 
   expect(entries.map(({ types }) => types.length)).toEqual([3, 2, 2, 2]);
   expect(entries[1]?.key).toBe(entries[3]?.key);
   expect(entries[1]?.key).not.toBe('k');
+});
+
+test('a repeat finds the result under the keys that release 0.5.0 has used', async () => {
+  const refusal = { ok: false, index: 5, code: 'conflict' } as const;
+  const paused = { ...refusal, detail: 'command 2 of the batch (allocation.set): paused' };
+  const second = hash('sha256', '2 k');
+  const stored = new Map<unknown, CommandResult>([
+    ['k', paused],
+    [`unallocated ${hash('sha256', 'k')}`, { ...refusal, detail: 'moved', version: 4 }],
+    [second, paused],
+    [`unallocated ${hash('sha256', second)}`, committed],
+  ]);
+  const { entries, add } = allocating((key) => stored.get(key) ?? committed);
+  await add();
+  expect(entries.map(({ key }) => key)).toEqual([...stored.keys()]);
 });
 
 test('a plan that refuses frees the blocks, and one with nothing to commit keeps them', async () => {
