@@ -176,7 +176,7 @@ export async function run({ count = listedUsual, only, peer, release, rounds, sa
       const medianAt = (at, figure) => median(results.at(at).map((result) => result[figure]));
       const ours = medianAt(0, 'rate');
       const theirs = peer ? medianAt(1, 'rate') : null;
-      ok &&= ours >= load.share * theirs;
+      if (peer) ok &&= ours >= load.share * theirs;
       rows.push(row({ ...load, ours, peer: theirs, peerName: 'Garage', digits: 0 }));
       const cpu = { ours: medianAt(0, 'cpuMs'), peer: medianAt(-1, 'cpuMs'), peerName: release };
       if (release) rows.push(row({ what: 'CPU time of each', unit: 'ms', ...cpu }));
@@ -185,7 +185,10 @@ export async function run({ count = listedUsual, only, peer, release, rounds, sa
     rows.push(row({ what: 'peak memory of an agent', unit: 'MB', ours: peak, digits: 0 }));
     ok &&= peak < megabytesMax;
     const shares = loads.map(({ share }) => share).join(', ');
-    const profileText = `${ok ? 'Within' : 'Outside'} the limits: ${shares} of Garage's rates, and ${megabytesMax} MB.`;
+    const limits = peer
+      ? `the limits: ${shares} of Garage's rates, and ${megabytesMax} MB.`
+      : `the limit of ${megabytesMax} MB. No rate was compared with Garage's.`;
+    const profileText = `${ok ? 'Within' : 'Outside'} ${limits}`;
     return { rows, rounds, ok, profileText };
   } finally {
     for (const { pool, end } of systems) await pool.end().then(end);
