@@ -42,7 +42,7 @@ import { byReference } from '../server/name-tokens.ts';
 import { rangesMax } from '../server/ranges.ts';
 import { isNotModified } from '../server/read-conditions.ts';
 import { readersOf } from '../server/readers.ts';
-import { reading, whenGone, whole } from '../server/request-body.ts';
+import { hasSmallBody, reading, readSmallBody, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 import { folderArchive } from './folder-archive.ts';
 
@@ -119,6 +119,10 @@ async function* oneFile(
   attributes?: Attributes,
 ): AsyncIterable<AddEntry> {
   yield { path, content: whole(content), attributes };
+}
+
+async function* inOnePiece(body: Readable): AsyncIterable<Uint8Array> {
+  yield await readSmallBody(body);
 }
 
 const wrapper = 'folder';
@@ -215,7 +219,11 @@ async function add(
     const preserving = { takesSymlinks: true, attributes: 'all' } as const;
     return { entries: oneFolder(readTar(body, query.preserve ? preserving : {})) };
   }
-  const adding = reading(source, (body) => pins.add(contentOf(body), upload));
+  // A body with a checksum comes as another stream.
+  const isSmallFile = !isCar && !isTar && source === request.raw && hasSmallBody(request.raw);
+  const adding = isSmallFile
+    ? pins.add({ entries: oneFile(inOnePiece(source), 'file', attributes) }, upload)
+    : reading(source, (body) => pins.add(contentOf(body), upload));
   const { item, roots, ...added } = await adding.catch(withPathAsSent);
   if (query.wait) {
     const timeoutMs = query.waitMs ?? waitMsFor(item.bytes);
