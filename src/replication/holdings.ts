@@ -13,20 +13,23 @@ export function createHoldings(engine: Pick<ContentEngine, 'pinsOf' | 'onPinChan
 
   return async (cids, waitMs = 0) => {
     if (waitMs === 0) return engine.pinsOf(cids);
-    const open = new Set(cids);
+    const asked = new Set(cids);
+    const complete = new Map<CidText, PinStatus>();
     const ended = Promise.withResolvers<void>();
-    function note({ cid, state }: PinStatus): void {
-      if (state === 'pinned') open.delete(cid);
-      if (open.size === 0) ended.resolve();
+    function note(status: PinStatus): void {
+      if (status.state === 'pinned' && asked.has(status.cid)) complete.set(status.cid, status);
+      else complete.delete(status.cid);
+      if (complete.size === asked.size) ended.resolve();
     }
     const timer = setTimeout(ended.resolve, waitMs);
     listeners.add(note);
     try {
       const first = await engine.pinsOf(cids);
-      if (first.filter(({ state }) => state === 'pinned').length === cids.length) return first;
+      // A removal has no event, so only this answer shows it.
+      complete.clear();
       first.forEach(note);
-      await ended.promise;
-      return await engine.pinsOf(cids);
+      if (complete.size < asked.size) await ended.promise;
+      return complete.size === asked.size ? [...complete.values()] : await engine.pinsOf(cids);
     } finally {
       clearTimeout(timer);
       listeners.delete(note);
