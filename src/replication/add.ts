@@ -36,6 +36,8 @@ import type { OpenRelay, Relayed } from './relay/sender.ts';
 import type { Tasks } from './tasks.ts';
 
 const proposeTimeoutMs = 30_000;
+/** Nobody waits for the end of a lease, so those of a run of adds share a transaction. */
+const leaseEndsApartMs = 250;
 /** The limit on adds that run or wait. One that waits keeps about 200 kB of its content. */
 const addsMax = 512;
 /** Bytes of a file's beginning that its metadata is made from. */
@@ -155,6 +157,7 @@ export function createAdding(deps: AddingDeps): Adding {
     run: async (batch) => {
       await engine.endLeasesOfAdds(batch.map(({ item }) => item));
       for (const { resolve } of batch) resolve();
+      await wait(leaseEndsApartMs, undefined, { ref: false });
     },
   });
   let active = 0;

@@ -78,8 +78,15 @@ export interface PinTable {
    * holes are recorded as broken and without links, so the pin links to their children itself.
    */
   keepAroundHoles(id: number, trace: DagTrace): Promise<void>;
-  /** Makes pins of raw blocks that were just stored, durably. Skips those that have a pin. */
-  pinBlocks(blocks: readonly { cid: CidText; key: BlockKey }[], nowMs: Ms): PinStatus[];
+  /**
+   * Makes pins of raw blocks that were just stored, in one durable transaction that begins with
+   * `first`. Skips those that have a pin.
+   */
+  pinBlocks(
+    blocks: readonly { cid: CidText; key: BlockKey }[],
+    nowMs: Ms,
+    first: () => void,
+  ): PinStatus[];
   remove(id: number): Promise<void>;
   /** The newest complete pin above the largest node that the DAG shares, or null. */
   baseOf(trace: DagTrace): PinRow | null;
@@ -524,8 +531,11 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     complete,
     completeNew,
     keepAroundHoles,
-    pinBlocks: (blocks, nowMs) =>
-      db.durably(() => blocks.flatMap(({ cid, key }) => pinBlock(cid, key, nowMs))),
+    pinBlocks: (blocks, nowMs, first) =>
+      db.durably(() => {
+        first();
+        return blocks.flatMap(({ cid, key }) => pinBlock(cid, key, nowMs));
+      }),
     remove,
     baseOf,
     linkedRoot,

@@ -56,8 +56,9 @@ export function createSmallPins(deps: SmallPinsDeps): SmallPins {
     await store.flush(gcLease);
     deps.watch.checkOpenFiles();
     const added = files.flatMap(({ cid, awaitsEntry }) => (awaitsEntry ? cid : []));
-    if (added.length > 0) deps.leases.putForAdds(added);
-    const pinned = table.pinBlocks(files, Date.now());
+    const pinned = table.pinBlocks(files, Date.now(), () => {
+      if (added.length > 0) deps.leases.putForAdds(added);
+    });
     store.endGcLease(gcLease);
     pinned.forEach(deps.onPinChange);
     return new Set(pinned.map(({ cid }) => cid));
