@@ -38,6 +38,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.getMany',
   'pins.changed',
   'pins.changedHeads',
+  'pins.changedWhole',
   'pins.packs',
   'sizes.missing',
   'sizes.unused',

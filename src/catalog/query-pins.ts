@@ -239,6 +239,12 @@ export const pinsChanged = defineQuery(
   },
 );
 
+/** A page of `pinsChanged`, with those of its pins that exist. */
+export function pinsChangedWhole(db: DatabaseSync, args: Parameters<typeof pinsChanged>[1]) {
+  const page = pinsChanged(db, args);
+  return { ...page, pins: page.changes.flatMap((change) => pinOf(db, change.cid) ?? []) };
+}
+
 /** The newest states of names that were made or reallocated above log index `above`. */
 export const pinsChangedHeads = defineQuery(z.object({ above: z.int().min(0) }), (db, args) => {
   const sql = `SELECT ${columns} FROM pins

@@ -333,8 +333,9 @@ export interface PlainOperations extends PlainReads {
   pinsOf(cids: readonly CidText[]): PinStatus[];
   /**
    * Makes complete pins of those CIDs that were sent ahead as small files, and skips the others.
+   * Then returns `pinsOf(asked)`.
    */
-  pinPushed(cids: readonly CidText[]): Promise<void>;
+  pinPushed(cids: readonly CidText[], asked: readonly CidText[]): Promise<PinStatus[]>;
   /**
    * Stores the blocks, which also mends damaged ones, records the lease and pins the root. The copy
    * is `pinned` at once if no other block is missing, and is fetched otherwise. Must not be called

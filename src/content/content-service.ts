@@ -358,6 +358,13 @@ export async function openContentService(
     return collecting;
   }
 
+  const pinsOf: ContentService['pinsOf'] = (cids) =>
+    table.findMany(cids).map((row) => {
+      const { cid } = row;
+      if (row.state === 'pinned') return pinStatusOf(row);
+      return { ...pinStatusOf(row), ...runner.progressOf(cid), ...runner.holes.statusOf(cid) };
+    });
+
   const service: ContentService = {
     provider,
     setKubo: backend.setKubo,
@@ -399,15 +406,10 @@ export async function openContentService(
     leases: leases.open,
     endLeases: leases.remove,
     endLeasesOfAdds: leases.removeOfAdds,
-    pinPushed: smallPins.pinPushed,
+    pinPushed: (cids, asked) => smallPins.pinPushed(cids).then(() => pinsOf(asked)),
     unpin,
     pins: (after = null, limit = pinPageMax) => table.page(after, limit),
-    pinsOf: (cids) =>
-      table.findMany(cids).map((row) => {
-        const { cid } = row;
-        if (row.state === 'pinned') return pinStatusOf(row);
-        return { ...pinStatusOf(row), ...runner.progressOf(cid), ...runner.holes.statusOf(cid) };
-      }),
+    pinsOf,
     looseRoots: collector.looseRoots,
     abandoned: (cids) =>
       cids.filter((cid) => {

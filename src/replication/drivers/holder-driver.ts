@@ -103,7 +103,7 @@ export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): H
       replica.proposer.propose(command, { idempotency: null, timeoutMs: logTimeoutMs }),
     'store.pins': ({ after, limit }) => engine.pins(after, limit),
     'store.pinsOf': ({ cids }) => engine.pinsOf(cids),
-    'store.pinPushed': ({ cids }) => engine.pinPushed(cids),
+    'store.pinPushed': ({ cids, asked }) => engine.pinPushed(cids, asked),
     'store.pin': async ({ cids }) => pinAll(engine, cids),
     'store.prepare': (dag) => engine.prepare(dag),
     'store.leases': ({ epoch }) => engine.leases(epoch),

@@ -55,8 +55,8 @@ export interface HolderCalls extends CatalogCalls {
   'catalog.catchUp'(args: null): unknown;
   'store.pins'(args: { after: CidText | null; limit: number }): readonly CopyStatus[];
   'store.pinsOf'(args: Cids): readonly CopyStatus[];
-  /** Completes the copies of those that were sent ahead as small files. */
-  'store.pinPushed'(args: Cids): unknown;
+  /** Completes the copies of those that were sent ahead as small files. Returns those `asked`. */
+  'store.pinPushed'(args: Cids & { asked: readonly CidText[] }): readonly CopyStatus[];
   /** Returns the CIDs that the store refuses. */
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
   'store.prepare'(

@@ -12,7 +12,7 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
-import { createPinChanges } from '../machine/pin-changes.ts';
+import { createChangeCursor } from '../machine/pin-changes.ts';
 import { createRounds } from '../machine/rounds.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
@@ -83,7 +83,7 @@ const newScan = (isFast: boolean): Scan => ({ after: null, isFast, isFaithful: t
 export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): PinTracker {
   const { runtime, query, self, limits } = context;
   const { exceptions, added, drops, leases } = deps;
-  const changes = createPinChanges(context);
+  const changes = createChangeCursor(context.appliedIndex);
   const rounds = createRounds(runtime, {
     periodMs,
     run: reconcile,
@@ -91,6 +91,8 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   });
   /** Pins whose copy here may not be as the catalog wants it. */
   const open = new Set<CidText>();
+  /** The pins of the page of changes that was just read. The next check takes them. */
+  const justRead = new Map<CidText, PinRecord>();
   let scan = newScan(true);
   let through: LogIndex | null = null;
   /**
@@ -136,6 +138,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
 
   /** Compares the next page of allocations with the local copies. Returns true at the end. */
   function* compare(current: Scan): Procedure<boolean> {
+    justRead.clear();
     const range = { after: current.after, limit: limits.page };
     const page = yield* query('allocations.forPeer', { peer: self, ...range });
     const held = yield* runtime.call('store.pins', range);
@@ -165,13 +168,33 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   const isSmallAndNew = ({ blocks, allocation }: PinRecord): boolean =>
     blocks === 1 && allocation.peers.includes(self) && allocation.version > (through ?? Infinity);
 
+  function* openChanged(): Procedure {
+    justRead.clear();
+    const read = changes.read(limits.page);
+    if (read === null) return;
+    const page = yield* query('pins.changedWhole', read.args);
+    for (const cid of read.take(page)) open.add(cid);
+    // A name's state may go without a tombstone, so no later change would correct its record.
+    for (const pin of page.pins) if (pin.kind !== 'state') justRead.set(pin.cid, pin);
+  }
+
+  function* pinsOf(cids: readonly CidText[]): Procedure<(PinRecord | null)[]> {
+    const known = new Map(justRead);
+    justRead.clear();
+    const unread = cids.filter((cid) => !known.has(cid));
+    const pins = unread.length === 0 ? [] : (yield* query('pins.getMany', { cids: unread })).pins;
+    for (const pin of pins) if (pin !== null) known.set(pin.cid, pin);
+    return cids.map((cid) => known.get(cid) ?? null);
+  }
+
   /** Fetches the missing copies and lists the exceptions. */
   function* check(cids: readonly CidText[], findings: Findings): Procedure {
-    const { pins } = yield* query('pins.getMany', { cids });
+    const pins = yield* pinsOf(cids);
     const small = pins.flatMap((pin) => (pin !== null && isSmallAndNew(pin) ? pin.cid : []));
     // Most small copies are then complete at once, and never become exceptions.
-    if (small.length > 0) yield* runtime.call('store.pinPushed', { cids: small });
-    const copies = yield* runtime.call('store.pinsOf', { cids });
+    const copies = yield* small.length > 0
+      ? runtime.call('store.pinPushed', { cids: small, asked: cids })
+      : runtime.call('store.pinsOf', { cids });
     const held = new Map(copies.map((copy) => [copy.cid, copy]));
     const missing: CidText[] = [];
     for (const [i, cid] of cids.entries()) {
@@ -225,7 +248,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     caughtUp ??= changes.through();
     for (const cid of added.settle(context.appliedIndex())) open.add(cid);
     for (const cid of drops.takeHeld()) open.add(cid);
-    do for (const cid of yield* changes.next(limits.page)) open.add(cid);
+    do yield* openChanged();
     while (changes.more() && open.size < limits.checks);
     if (!changes.more()) caughtUp = changes.through();
     // A slow scan yields to a burst of changes.

@@ -244,6 +244,12 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
         }
       });
 
+  const pinsOf = (cids: readonly CidText[]): CopyStatus[] =>
+    cids.flatMap((cid) => {
+      const row = rows.get(cid);
+      return row === undefined ? [] : statusOf(cid, row);
+    });
+
   const handlers: Handlers<StoreCalls> = {
     'store.pins': call(({ after, limit }) =>
       [...rows]
@@ -252,22 +258,18 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
         .slice(0, limit)
         .map(([cid, row]) => statusOf(cid, row)),
     ),
-    'store.pinsOf': call(({ cids }) =>
-      cids.flatMap((cid) => {
-        const row = rows.get(cid);
-        return row === undefined ? [] : statusOf(cid, row);
-      }),
-    ),
+    'store.pinsOf': call(({ cids }) => pinsOf(cids)),
     'store.pin': call(({ cids }) => {
       for (const cid of cids) if (!rows.has(cid)) setState(cid, ensure(cid), 'queued');
       return [];
     }),
-    'store.pinPushed': call(({ cids }) => {
+    'store.pinPushed': call(({ cids, asked }) => {
       for (const cid of cids) {
         if (rows.has(cid) || disk.isDown || !pushes.get(cid) || !read(cid)) continue;
         noteHash(cid);
         setState(cid, ensure(cid), 'pinned');
       }
+      return pinsOf(asked);
     }),
     'store.prepare': call(prepare),
     'store.leases': call((args) => {

@@ -229,6 +229,7 @@ test('no page reads a whole table', () => {
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],
     'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],
+    'pins.changedWhole': [{ above: 1 }],
     'pins.changedHeads': [{ above: 1 }],
     'pins.changedCount': [{ above: 1 }],
     // It scans by design, as query-files.ts explains.

@@ -127,7 +127,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     challenge(cid, pick, nonce) {
       return this.prove(cid, pick % Math.max(1, statuses.get(cid)?.blocks ?? 1), nonce);
     },
-    pinPushed: async () => undefined,
+    pinPushed(_cids, asked) {
+      return this.pinsOf(asked);
+    },
     beginPass: async () => undefined,
     peek: async () => null,
     sortedPage: async () => ({ entries: [], total: 0, bytes: null }),

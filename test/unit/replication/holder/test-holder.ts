@@ -71,7 +71,7 @@ export function startHolder(setting: Setting = {}) {
     'store.verify': ({ cid }) => ({ blocks: seen.verified.push(cid) }),
     'store.challenge': ({ cid, pick, nonce }) => `${nonce} ${cid} ${pick}`,
     'store.leases': () => [...leases].map(([cid, lease]) => ({ cid, ...lease, isOfEpoch: true })),
-    'store.pinPushed': () => undefined,
+    'store.pinPushed': ({ asked }) => asked.flatMap((cid) => copies.get(cid) ?? []),
     'store.beginPass': () => undefined,
     'store.prove': ({ cid, blockIndex, nonce }) => `${nonce} ${cid} ${blockIndex}`,
     'store.usage': () => ({ bytesStored: 0, bytesFree: 1000, blocks: 0 }),
