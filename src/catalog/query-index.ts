@@ -126,9 +126,17 @@ export const indexCounts = defineQuery(
 );
 
 /** Rows per kind that indexing has written, with those in packs, and the pins of packs. */
-export const indexingCounts = defineQuery(z.object({}), (db) => ({
-  ...(Object.fromEntries(
-    Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
-  ) as Record<IndexingKind, number>),
-  packPins: counter(db, 'pins_of_packs'),
-}));
+export const indexingCounts = defineQuery(z.object({}), (db) => {
+  const sql = "SELECT name, value FROM counters WHERE name > 'indexing.' AND name < 'indexing/'";
+  const totals = new Map(
+    statement(db, sql)
+      .all()
+      .map(({ name, value }) => [name, Number(value)]),
+  );
+  return {
+    ...(Object.fromEntries(
+      Object.keys(indexingKinds).map((kind) => [kind, totals.get(`indexing.${kind}`) ?? 0]),
+    ) as Record<IndexingKind, number>),
+    packPins: counter(db, 'pins_of_packs'),
+  };
+});

@@ -88,7 +88,7 @@ function createStateTables(db: DatabaseSync, digest: SetDigest) {
     ballots: table<BallotRow>('ballots'),
     takeovers: table<TakeoverRow>('takeovers'),
     drains: table<DrainRow>('drains'),
-    pauses: table<PauseRow>('pauses'),
+    pauses: withRowCache(table<PauseRow>('pauses')),
     tokens: table<TokenRow>('tokens'),
     revocations: table<RevocationRow>('revocations'),
     certificates: table<CertificateRow>('certificates'),
@@ -130,7 +130,7 @@ export function createTables(db: DatabaseSync): Tables {
       digest.load(emptyDigest);
     },
     forget: () => {
-      for (const table of [named.pins, named.index, named.federation]) table.forget();
+      for (const table of [named.pins, named.index, named.pauses, named.federation]) table.forget();
     },
     rebuildDerived: () => {
       counters.recount();
