@@ -160,6 +160,12 @@ export function createAdding(deps: AddingDeps): Adding {
       await wait(leaseEndsApartMs, undefined, { ref: false });
     },
   });
+  const unclaim = createBatcher<readonly CidText[], void>({
+    run: async (batch) => {
+      engine.unclaimAdded(batch.flatMap(({ item }) => item));
+      for (const { resolve } of batch) resolve();
+    },
+  });
   let active = 0;
 
   async function rootOf(
@@ -233,7 +239,7 @@ export function createAdding(deps: AddingDeps): Adding {
 
     if (add.relay === null) {
       deps.onAdd({ type: 'add-stored', roots: items });
-      engine.unclaimAdded(cids);
+      void unclaim(cids);
     }
     let result: T;
     try {
