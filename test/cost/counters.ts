@@ -9,6 +9,7 @@ import { systemCode } from '../../src/base/error.ts';
 
 export const kinds = {
   statements: 'SQL statements',
+  changes: 'SQL statements that write',
   commits: 'commits',
   syncs: 'syncs',
   messages: 'thread messages',

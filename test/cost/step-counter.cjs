@@ -33,7 +33,10 @@ DatabaseSync.prototype.prepare = function (...args) {
 /** A transaction that has only read makes no commit. */
 function countSql(database, sql) {
   count('statements', sql.replace(/\s+/g, ' ').slice(0, 120));
-  if (/^\s*(INSERT|UPDATE|DELETE|REPLACE)/.test(sql)) changed.add(database);
+  if (/^\s*(INSERT|UPDATE|DELETE|REPLACE)/.test(sql)) {
+    count('changes', 'all');
+    changed.add(database);
+  }
   const ends = sql === 'COMMIT' || !database.isTransaction;
   if (ends && changed.delete(database)) count('commits', 'all');
 }
