@@ -2,6 +2,7 @@
 // write its own request to the leader's port, acknowledged after it is durable on a majority and
 // applied; alternating with etcd over its JSON gateway, by the same load tool on the same disk. Tells
 // also where the time goes, from the agents' own stage timings and CPU time.
+// --only takes the cases with these numbers of clients, such as 1,64.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -128,11 +129,17 @@ function profileText(details, fsyncMs) {
   return lines.join('\n');
 }
 
-export async function run({ rounds, seconds, say }) {
+export async function run({ only, rounds, seconds, say }) {
+  const counts = cases.map(({ clients }) => String(clients));
+  const wanted = only?.split(',') ?? counts;
+  if (!wanted.every((count) => counts.includes(count)))
+    throw new Error(`--only takes ${counts.join(', ')}, not ${only}`);
   const fsyncMs = await fsyncFloor();
   const cluster = await startCluster(say);
   const etcd = await startEtcd();
-  const all = cases.map((each) => ({ what: nameOf(each), each, ours: [], theirs: [] }));
+  const all = cases
+    .filter(({ clients }) => wanted.includes(String(clients)))
+    .map((each) => ({ what: nameOf(each), each, ours: [], theirs: [] }));
   try {
     const hot = { clients: 64, batch: 1 };
     await measure(cluster, hot, compileSeconds);
