@@ -91,6 +91,7 @@ declare const __BELLWETHER_BUILD__: string;
 
 /** These commands have a bundle of one file. See scripts/bundle/quick.mjs. */
 const quick = /^(version|--version|-V|status|members|nodes|leader|ls|cat|du)$/;
+const streaming = /^(backup|restore)$/;
 
 /** Loads the bundle with this name, or the sources. */
 async function loadBundle(name: string): Promise<typeof import('./run.ts')> {
@@ -100,8 +101,13 @@ async function loadBundle(name: string): Promise<typeof import('./run.ts')> {
 
 async function load(): Promise<typeof import('./run.ts')> {
   if (quick.test(process.argv[2] ?? '')) return loadBundle('quick');
-  const { setFirstHeapFlags } = await import('../system/heap-flags.ts');
+  const { leaveRoomForBuffers, setFirstHeapFlags } = await import('../system/heap-flags.ts');
   setFirstHeapFlags();
+  if (streaming.test(process.argv[2] ?? '')) {
+    const { limitYoungGeneration } = await import('../system/young-generation.ts');
+    limitYoungGeneration({ startsBusy: true });
+    leaveRoomForBuffers();
+  }
   return runsAgent ? loadBundle('agent') : import('./run.ts');
 }
 

@@ -2,7 +2,7 @@
  * Tunes V8's heaps while the process runs. Node warns that flags set after the start may crash it,
  * so `BELLWETHER_HEAP_TUNING=off` turns this off.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 const isTuned = (): boolean =>
   !['off', 'false', '0'].includes(process.env.BELLWETHER_HEAP_TUNING ?? '');
@@ -26,4 +26,20 @@ export function setFirstHeapFlags(): void {
  */
 export function optimizeOnlyHotCode(): void {
   setHeapFlag('--invocation-count-for-turbofan=30000');
+}
+
+const bufferRoomBytes = 64 * 1024 * 1024;
+
+/**
+ * For a command that streams. V8 counts new buffers against the growth that it allows the heap, so
+ * a small heap would get a full collection for every few MB, at half of the command's CPU time.
+ */
+export function leaveRoomForBuffers(): void {
+  const adjust = (): void => {
+    const old = getHeapSpaceStatistics().find((space) => space.space_name === 'old_space');
+    const percent = Math.round((100 * bufferRoomBytes) / (old?.space_used_size ?? Infinity));
+    setHeapFlag(`--heap-growing-percent=${Math.max(50, percent)}`);
+  };
+  adjust();
+  setInterval(adjust, 1000).unref();
 }
