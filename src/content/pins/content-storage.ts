@@ -7,7 +7,7 @@
 import { mkdirSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
 import { freeBytesOfSync } from '../../system/disk-space.ts';
-import { syncTree } from '../../system/durable-file.ts';
+import { syncMany } from '../../system/sync-many.ts';
 import { type CarInput, type CarStats, readCar } from '../formats/car-file.ts';
 import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { createBlockLinks } from '../stores/block-links.ts';
@@ -128,6 +128,6 @@ export async function importBlocks(
   const storage = openStorage({}, { dir });
   if (isDraft) storage.local?.stopSyncing();
   const stats = await importInto(storage, source, nowMs);
-  if (isDraft) await syncTree(dir);
+  if (isDraft) await syncMany(dir);
   return stats;
 }
