@@ -151,7 +151,7 @@ async function checkNewest(history: History, newest: Snapshot): Promise<void> {
 }
 
 /**
- * Reads the packs that hold what replaced the expired states: those written after the oldest expired
+ * Reads the packs with what replaced the expired states: those written after the oldest expired
  * snapshot, up to the first whole one that stays. A nightly job thus reads each night's packs once.
  */
 async function readReplacements(

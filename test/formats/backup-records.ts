@@ -2,6 +2,7 @@
 import { queries } from '../../src/catalog/queries.ts';
 import { createBackupRecords } from '../../src/monitoring/backup-record.ts';
 import { createSharedRows } from '../../src/monitoring/shared-rows.ts';
+import type { IndexedQuery } from '../../src/store/api.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 
 export function openBackupRecords() {
@@ -9,10 +10,10 @@ export function openBackupRecords() {
   let appliedIndex = 0;
   const rows = createSharedRows({
     appliedIndex: () => ++appliedIndex,
-    query: async (_name, versions) => ({
+    query: (async (_name: string, versions: never) => ({
       value: queries['monitoring.changed'](bench.db, versions),
       appliedIndex,
-    }),
+    })) as IndexedQuery,
     catchUp: async () => undefined,
     propose: async (command) => bench.run(command),
     onChange: () => undefined,
