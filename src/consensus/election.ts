@@ -259,6 +259,7 @@ export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply |
   noteReply(campaign, from, reply, core.now.monoMs);
   if (reply.code === 'veto') core.election.firstVetoMs ??= core.now.monoMs;
   if (reply.code === 'log') askSuffix(core, from, reply);
+  if (reply.code === 'promise' && !campaign.release) retryAfterPromise(core, reply.promiseMs);
   tally(core);
 }
 
@@ -312,6 +313,11 @@ function repeatWhileGone(core: RaftState): void {
   // Promises to a dead leader expire. Longer refusals mean a partition from a live leader.
   if (!lostLeader || monoMs > lostAtMs + 2 * promiseLengthMs(core.leaseMsHeard)) return;
   if (isGone(core.links, lostLeader, core.rttMs, monoMs)) scheduleRetry(core, 2 * pauseMs(core));
+}
+
+/** A voter that got one heartbeat more from a silent leader is free that much later. */
+function retryAfterPromise(core: RaftState, promiseMs: Ms): void {
+  if (promiseMs > 0 && promiseMs <= core.options.timing.heartbeatMs) scheduleRetry(core, promiseMs);
 }
 
 /** The vetoing node sent its own pre-vote, so its veto holds until the rank timeout. */

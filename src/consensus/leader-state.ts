@@ -75,6 +75,8 @@ export interface LeaderState {
   heartbeatDueMs: Ms;
   /** When the last periodic round was sent, as opposed to a round for reads. */
   regularMs: Ms;
+  /** For how many periodic rounds the cluster has rested. See heartbeat-turns.ts. */
+  calmRounds: number;
   /** Peers that get appends: voters and a few standbys. */
   direct: readonly PeerId[];
   committedOwn: boolean;

@@ -15,6 +15,7 @@ import { becomeFollower, setState } from './election.ts';
 import { advanceCommit } from './follower.ts';
 import { abandonOwn, onLeaderKnown } from './forward.ts';
 import { commitAtFor, wholeAt } from './freshness.ts';
+import { nextTurn } from './heartbeat-turns.ts';
 import { type LeaderState, Rounds, regularDueMs } from './leader-state.ts';
 import {
   firstProgress,
@@ -68,6 +69,7 @@ export function becomeLeader(core: RaftState, campaign: Campaign): void {
     round: 0,
     heartbeatDueMs: nowMs,
     regularMs: nowMs,
+    calmRounds: 0,
     direct: [],
     committedOwn: false,
     leaseDropped: false,
@@ -128,13 +130,15 @@ export function appendAsLeader(
  * Sends one heartbeat round to voters and direct standbys, and to one other member in rotation.
  * Those members pull, and learn the leader from fetch replies, so a rare heartbeat is enough.
  */
-export function beat(core: RaftState, lead: LeaderState): void {
+export function beat(core: RaftState, lead: LeaderState, spared: readonly PeerId[] = []): void {
   lead.round += 1;
   lead.rounds.note(lead.round, core.now);
   lead.heartbeatDueMs = core.now.monoMs + core.options.timing.heartbeatMs;
   const standbysToo = lead.round % standbyHeartbeats === 1;
-  for (const peer of lead.direct)
+  for (const peer of lead.direct) {
+    if (spared.includes(peer)) continue;
     if (standbysToo || isVoter(core.log.configuration, peer)) heartbeatTo(core, lead, peer, true);
+  }
   const others = core.log.configuration.members.filter(
     ({ peerId }) => peerId !== core.id && !lead.direct.includes(peerId),
   );
@@ -158,6 +162,7 @@ export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): voi
   if (!progress || !lead.direct.includes(peer)) return;
   if (progress.mode === 'replicate') toProbe(progress, progress.match + 1);
   lead.dirty = true;
+  lead.calmRounds = 0;
   const lastMs = lead.heartbeatDueMs - core.options.timing.heartbeatMs;
   const soonMs = Math.max(core.now.monoMs, lastMs + pauseMsMin);
   lead.heartbeatDueMs = Math.min(lead.heartbeatDueMs, soonMs);
@@ -165,6 +170,8 @@ export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): voi
 
 export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, direct: boolean): void {
   const { transfer } = lead;
+  const progress = lead.progress.get(to);
+  if (progress) progress.sentRound = lead.round;
   send(core, to, {
     type: 'heartbeat',
     ...header(core),
@@ -173,9 +180,9 @@ export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, dire
     commit: core.commit,
     direct,
     serving: lead.committedOwn,
-    rttMs: lead.progress.get(to)?.rttMs ?? null,
+    rttMs: progress?.rttMs ?? null,
     rank: rankOfPeer(core, core.id),
-    commitAtMs: commitAtFor(core, lead.progress.get(to)),
+    commitAtMs: commitAtFor(core, progress),
     ...(transfer?.to === to && !transfer.prepared ? { prepare: true } : {}),
   });
 }
@@ -297,9 +304,10 @@ export function tickLeader(core: RaftState): void {
   const nowMs = core.now.monoMs;
   const { timing } = core.options;
   if (nowMs >= regularDueMs(lead, timing.heartbeatMs)) {
+    const spared = nextTurn(core, lead);
     lead.regularMs = nowMs;
     chooseDirect(core, lead);
-    beat(core, lead);
+    beat(core, lead, spared);
     lead.dirty = true;
     noteCommitAt(core, lead);
     driveChanges(core, lead);

@@ -41,6 +41,8 @@ export interface Progress {
   commitDueMs: Ms | null;
   /** Newest heartbeat round of this term that the peer acknowledged. */
   ackedRound: number;
+  /** The newest that it was sent. */
+  sentRound: number;
   /** The peer's clock in its last heartbeat reply, and when that reply arrived here. */
   clock: { readonly peerMs: Ms; readonly arrivedMs: Ms } | null;
   lastAckMs: Ms;
@@ -69,6 +71,7 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
     sentCommit: 0,
     commitDueMs: null,
     ackedRound: 0,
+    sentRound: 0,
     clock: null,
     lastAckMs: nowMs,
     rttMs: null,
