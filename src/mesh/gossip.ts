@@ -30,6 +30,11 @@ import type { Records, Verdict } from './records.ts';
 /** One exchange with one random connected peer this often, spread by half. */
 const exchangeMs: Ms = 4000;
 export const exchangePauseMs = (prng: Prng): Ms => prng.range(exchangeMs / 2, exchangeMs);
+/**
+ * Where every record is pushed, this many exchanges without a difference show that the pushes
+ * arrive. The pauses are then longer, until an exchange finds one, fails, or a link opens.
+ */
+const agreement = { exchangesMin: 6, stretch: 3 };
 const exchangeTimeoutMs: Ms = 3000;
 /** A new link exchanges this soon after opening, spread by half. */
 const greetMs: Ms = 200;
@@ -126,6 +131,8 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
   };
   let timer: NodeJS.Timeout | null = null;
   let repeatedMs = deps.monoMs();
+  let rounds = 0;
+  let agreedExchanges = 0;
   const queue = createTickThrottle();
   /** A newcomer's health record may overtake the member record that carries its certificate. */
   const early = new LRUCache<PeerId, { bytes: Uint8Array; by: PeerId }>({ max: waitingMax });
@@ -205,7 +212,9 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     const { differs, digest } = decodeDifference(await ask(peer, summaryRequest, hashes));
     const newer = records.newerThan(digest, recordsPerExchangeMax, differs);
     const wants = records.missing(digest, recordsPerExchangeMax);
-    if (newer.length === 0 && wants.length === 0) return;
+    const agrees = newer.length === 0 && wants.length === 0;
+    agreedExchanges = agrees ? agreedExchanges + 1 : 0;
+    if (agrees) return;
     const body = encodeCbor({ records: newer, wants });
     await takeAll(decodeExchange(await ask(peer, syncRequest, body)).records, peer);
   }
@@ -217,11 +226,15 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     } catch {
       // The peer left or is busy; the next one is asked in a few seconds.
       counts.exchanges_failed_total += 1;
+      agreedExchanges = 0;
     }
   }
 
   async function round(): Promise<void> {
     await repeatOwn();
+    rounds += 1;
+    const isCalm = agreedExchanges >= agreement.exchangesMin && deps.members() <= pushedMembersMax;
+    if (isCalm && rounds % agreement.stretch !== 0) return;
     const peers = deps.peers();
     if (peers.length > 0) await exchange(prng.pick(peers));
   }
@@ -249,6 +262,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
       timer = null;
     },
     opened(peer) {
+      agreedExchanges = 0;
       if (timer === null || deps.self > peer) return;
       setTimeout(
         () => {

@@ -6,9 +6,10 @@
 import { type YamuxMuxerInit, yamux } from '@chainsafe/libp2p-yamux';
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
 import { assert } from '../base/assert.ts';
+import { dropUnheardEvents, type Emitter } from './pnet/unheard-events.ts';
 
 /** The internals of yamux that this depends on. Without them every test of the mesh fails. */
-interface Windowed {
+interface Windowed extends Emitter {
   readonly state: number;
   readonly recvWindow: number;
   readonly recvWindowCapacity: number;
@@ -26,6 +27,7 @@ function updateLazily(stream: Windowed): Windowed {
     const mayWait = stream.state === states.established || stream.state === states.synSent;
     if (!mayWait || stream.recvWindowCapacity * 2 <= stream.recvWindow) update();
   };
+  dropUnheardEvents(stream);
   return stream;
 }
 

@@ -37,6 +37,8 @@ export interface Upkeep {
   round(): Promise<void>;
   /** Gives a connection its deadline, also where it is not among those that are measured. */
   watch(connection: Connection): void;
+  /** The peer has answered a request that takes it no time. That saves the next round's ping. */
+  answered(peer: PeerId, rttMs: Ms): void;
   /** Whether nothing has arrived from the peer since a ping or a probe that is overdue. */
   isSilent(peer: PeerId): boolean;
   /** Peers that answered no ping, or took no gossip, in the last round. */
@@ -63,6 +65,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   const { host, links } = deps;
   const silent = new Map<PeerId, number>();
   const mute = new Map<PeerId, number>();
+  const answeredInMs = new Map<PeerId, Ms>();
   const counts = { pings_lost_total: 0, gossip_mended_total: 0, surplus_closed_total: 0 };
   let timer: NodeJS.Timeout | null = null;
   let nextToMeasure = 0;
@@ -106,6 +109,9 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   }
 
   async function measure(peer: PeerId): Promise<void> {
+    const rttMs = answeredInMs.get(peer);
+    const isSound = !silent.has(peer) && links.state(peer)?.connections.length === 1;
+    if (rttMs !== undefined && isSound) return links.setRtt(peer, rttMs);
     const startedMs = deps.monoMs();
     try {
       await deps.asker(peer).ping(pingTimeoutMs);
@@ -180,7 +186,9 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     for (const peer of peers) closeSurplus(peer);
     deps.onRound?.(peers);
     roundsRun += 1;
-    await Promise.all([...next(peers.filter(isDue)).map(measure), ...peers.map(reopenGossip)]);
+    const measuring = next(peers.filter(isDue)).map(measure);
+    answeredInMs.clear();
+    await Promise.all([...measuring, ...peers.map(reopenGossip)]);
   }
 
   function schedule(): void {
@@ -201,6 +209,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     },
     round,
     watch,
+    answered: (peer, rttMs) => void answeredInMs.set(peer, rttMs),
     isSilent: (peer) => quietMsOf(peer) >= (silent.has(peer) ? advancesWithinMs : silentMsMin),
     oneSided: () => new Set([...silent.keys(), ...mute.keys()]),
     repairGossip: async () => {

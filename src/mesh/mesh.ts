@@ -11,6 +11,7 @@ import type { Prng } from '../base/prng.ts';
 import { atMost } from '../system/deadline.ts';
 import { pushedMembersMax } from '../wire/gossip-pace.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
+import { probeRequest } from '../wire/node-message.ts';
 import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
 import { awayFrom, dialAddress, dialPeer, probePorts, reachesPeer } from './dialer.ts';
@@ -342,7 +343,9 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       const begunMs = monoMs();
       if (linkedOnly !== true && isRemote(to)) await onDemand.to(to, timeoutMs);
       const leftMs = Math.max(1, timeoutMs - (monoMs() - begunMs));
-      return linesTo(to).asker.request(name, body, leftMs);
+      const answer = await linesTo(to).asker.request(name, body, leftMs);
+      if (name === probeRequest) upkeep.answered(to, monoMs() - begunMs);
+      return answer;
     },
     async sendStream(to, name, header, source) {
       await sendBytes(await openBytes(links, to), name, header, source);

@@ -11,6 +11,7 @@ import type { MultiaddrConnection } from '@libp2p/interface';
 import type { AbstractMultiaddrConnection } from '@libp2p/utils';
 import type { Xor } from 'xsalsa20';
 import { assert } from '../../base/assert.ts';
+import { dropUnheardEvents } from './unheard-events.ts';
 
 /** Ciphered at once; reads of a socket are no larger. */
 const pieceBytesMax = 64 * 1024;
@@ -49,6 +50,7 @@ export function socketStreamOf(connection: MultiaddrConnection): SocketStream {
 export function cipherInline(stream: SocketStream, { inbound, outbound }: Ciphers): void {
   const write = stream.sendData.bind(stream);
   const take = stream.onData.bind(stream);
+  dropUnheardEvents(stream);
   stream.maxMessageSize = pieceBytesMax;
   stream.sendData = (data) => {
     const bytes = outbound.update(data.subarray());

@@ -6,6 +6,7 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { noise } from '@chainsafe/libp2p-noise';
 import type { SecuredConnection } from '@libp2p/interface';
+import { dropUnheardEvents } from './unheard-events.ts';
 
 type Noise = ReturnType<typeof noise>;
 type LengthDecoder = (bytes: { readonly byteLength: number }) => number;
@@ -20,6 +21,7 @@ function quieten<T>(secured: SecuredConnection<T>): SecuredConnection<T> {
   if (decoder !== undefined && usual !== undefined)
     decoder.lengthDecoder = (bytes) =>
       bytes.byteLength < lengthBytes ? frameBytesMax : usual(bytes);
+  dropUnheardEvents(secured.connection);
   return secured;
 }
 
