@@ -37,7 +37,18 @@ function gatewayOfMembers({ node, health }: Services): PublicAddress | null {
   return bestGatewayOf(gateways);
 }
 
-function partsOf(context: Context, services: Services, agent: RunningAgent, loops: Part): Part[] {
+type Loops = ReturnType<typeof createPinset>['loops'];
+
+const leadershipOfLoops = ({ node }: Services, loops: Loops): Part => ({
+  start: () => {
+    const { leadership } = started(node);
+    const update = (): void => loops.setLeads(leadership.view().state === 'leader');
+    leadership.onChange(update);
+    update();
+  },
+});
+
+function partsOf(context: Context, services: Services, agent: RunningAgent, loops: Loops): Part[] {
   const { config, options, onFailure } = context;
   const { ports, tls = null } = options;
   return [
@@ -66,6 +77,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       maintenanceRounds(services),
       // The work of these parts may wait for content or a commit, and ends when those stop.
       { ...services.search, stopsInBackground: true },
+      leadershipOfLoops(services, loops),
       { ...loops, stopsInBackground: true },
       {
         start: () =>

@@ -31,6 +31,7 @@ export interface PinsetOptions {
 
 export function createPinset(deps: NameDeps, { gateways, network, onBug }: PinsetOptions) {
   const stopped = new AbortController();
+  let leads = true;
   const dht = network?.fetch ? network.service : null;
   const announcer = network?.announce
     ? createAnnouncer(deps, { ...network, url: present(network.url, 'gateway.url') }, Date.now)
@@ -40,17 +41,18 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
     if (isBug) onBug('a round of the upkeep of names and pins failed', error);
   };
 
-  function loopOf({ run: round, everyMs: periodMs }: Round): ReconcileLoop {
+  function loopOf({ run: round, everyMs: periodMs, needsLead }: Round): ReconcileLoop {
     let restsAt: LogIndex | null = null;
     async function run(): Promise<Ms> {
       // On a follower this question would count as a read, and hurry its applies.
-      const appliedIndex = deps.leader().acting ? deps.freshness().appliedIndex : null;
+      const appliedIndex = leads && deps.leader().acting ? deps.freshness().appliedIndex : null;
       if (restsAt !== null && restsAt === appliedIndex) return 0;
       const begunMs = performance.now();
       if ((await round()) === 'rest') restsAt = appliedIndex;
       return Math.min(periodMs, performance.now() - begunMs);
     }
-    return createReconcileLoop({ periodMs, apartMs: periodMs, run, onFailure });
+    const sleeps = (): boolean => needsLead === true && !leads;
+    return createReconcileLoop({ periodMs, apartMs: periodMs, run, sleeps, onFailure });
   }
 
   const pins = createPins(deps);
@@ -69,6 +71,11 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
     loops: {
       start: (): void => {
         for (const loop of loops) loop.start();
+      },
+      /** Until this is called, all rounds run. */
+      setLeads: (is: boolean): void => {
+        leads = is;
+        if (leads) for (const loop of loops) loop.wake();
       },
       /** What keeps the loops from their work, for this node's health. */
       findings: () => announcer?.findings() ?? [],

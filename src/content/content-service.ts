@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { mostUseful } from '../system/own-addresses.ts';
+import { every } from '../system/ticks.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
 import { createAdds } from './adds.ts';
 import {
@@ -239,12 +240,12 @@ export async function openContentService(
     if (!isDeepStrictEqual(current, last)) deps.onMoved(current);
   }
 
-  const addressTimer = setInterval(() => {
+  const stopAddressChecks = every(addressCheckMs, () => {
     convertLists();
     // If the store fails, the next daily collection finds the blocks.
     pushed.expire().catch(() => undefined);
     publish();
-  }, addressCheckMs);
+  });
   const findUnrepaired = createUnrepaired({ table, store, verifiedBlocks, places });
   let unrepaired: string | null = null;
   let unwritable: string | null = null;
@@ -266,7 +267,7 @@ export async function openContentService(
   }
 
   // An error ends the thread, and the next thread opens what is on the disk then.
-  const storeTimer = setInterval(() => {
+  const stopStoreChecks = every(storeCheckMs, () => {
     try {
       watch.check();
     } catch (thrown) {
@@ -274,7 +275,7 @@ export async function openContentService(
       throw thrown;
     }
     signalChanges();
-  }, storeCheckMs);
+  });
 
   const onRehash = (): void => {
     hasRehashed = true;
@@ -438,8 +439,8 @@ export async function openContentService(
       return { bytesStored: bytes, bytesFree: store.bytesFree(), blocks };
     },
     stop: async () => {
-      clearInterval(addressTimer);
-      clearInterval(storeTimer);
+      stopAddressChecks();
+      stopStoreChecks();
       stopping.abort(new AgentError('stopped', 'content is stopping'));
       reading.sortedFolders.forget();
       donor.close();

@@ -12,6 +12,7 @@ import { createPrng } from '../base/prng.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import { handfulSize } from '../mesh/neighbours.ts';
 import type { Node } from '../node/node.ts';
+import { type Cancel, every } from '../system/ticks.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
 import { crowdFactor, firstRecordMs } from '../wire/gossip-pace.ts';
@@ -114,7 +115,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let resourcesMs = Number.NEGATIVE_INFINITY;
   let gossipMs: Ms | null = null;
   const schedule = createPublishSchedule(startedMs);
-  let measureTimer: NodeJS.Timeout | null = null;
+  let stopMeasuring: Cancel | undefined;
+  let shown: HealthGossip | null = null;
   let healedMs = Number.NEGATIVE_INFINITY;
   let lastHealAt: string | null = null;
   let leaving = false;
@@ -314,6 +316,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     watchConsensus();
     const wasRestarting = isRestarting(own);
     own = measure();
+    shown = null;
     electionScore = electionScoreOf(own, node.leadership.view().state === 'leader', nowMs());
     // This changes no score, but keeps the other members from reporting an incident.
     if (isRestarting(own) !== wasRestarting) publisher.soon(!wasRestarting);
@@ -353,6 +356,16 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     prober.wake();
   }
 
+  /** A status page or a round of the alerts asks many times without a pause. */
+  function shownRecord(): HealthGossip {
+    if (shown !== null) return shown;
+    queueMicrotask(() => {
+      shown = null;
+    });
+    shown = record();
+    return shown;
+  }
+
   function ownHealth(): MemberHealth {
     const score = own?.score ?? null;
     return {
@@ -362,7 +375,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       score,
       // Most callers want only the state.
       get record() {
-        return own === null ? null : record();
+        return own === null ? null : shownRecord();
       },
       recordAgeMs: own === null ? null : 0,
       flapsForMs: Math.max(0, flapsUntilMs - nowMs()),
@@ -389,11 +402,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       setMembers();
       directory.onChange(setMembers);
       node.networkKeys.onReport(() => publisher.soon());
-      measureTimer = setInterval(tickIfDue, measureEveryMs);
+      stopMeasuring = every(measureEveryMs, tickIfDue);
       tick();
     },
     stop: async () => {
-      if (measureTimer !== null) clearInterval(measureTimer);
+      stopMeasuring?.();
       prober.stop();
       leaving = true;
       await publisher.end();

@@ -49,7 +49,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
 
   const upkeep = createNameUpkeep(deps, { sources, stop, onFailure });
   const rounds: Round[] = [
-    { run: () => releaseOldVersions(deps), everyMs: releaseEveryMs },
+    { run: () => releaseOldVersions(deps), everyMs: releaseEveryMs, needsLead: true },
     { run: createTicketExpiry(deps), everyMs: expireEveryMs },
     { run: upkeep.sign, everyMs: signEveryMs },
     { run: upkeep.hand, everyMs: exchangeEveryMs },

@@ -32,8 +32,8 @@ export type PinOperations = ReturnType<typeof createPins>['operations'];
 export function createPins(deps: PinDeps) {
   const hints = createProviderHints(deps);
   const rounds: Round[] = [
-    { run: () => releaseReplacedPins(deps), everyMs: releaseEveryMs },
-    { run: () => removeOrphanedNames(deps), everyMs: orphansEveryMs },
+    { run: () => releaseReplacedPins(deps), everyMs: releaseEveryMs, needsLead: true },
+    { run: () => removeOrphanedNames(deps), everyMs: orphansEveryMs, needsLead: true },
   ];
   const operations = {
     pins: {

@@ -7,6 +7,8 @@ export type RoundEnd = 'rest' | 'repeat';
 export interface Round {
   readonly run: () => Promise<RoundEnd> | Promise<void>;
   readonly everyMs: Ms;
+  /** It sleeps on a node that does not lead. */
+  readonly needsLead?: true;
 }
 
 export const releaseEveryMs: Ms = 2000;

@@ -15,7 +15,9 @@ export type PublishOperations = ReturnType<typeof createPublishing>['operations'
 
 /** `announcer` is null if this node announces nothing on the IPFS network. */
 export function createPublishing(deps: PublishDeps, announcer: Announcer | null) {
-  const rounds: Round[] = [{ run: () => releaseShares(deps), everyMs: releaseEveryMs }];
+  const rounds: Round[] = [
+    { run: () => releaseShares(deps), everyMs: releaseEveryMs, needsLead: true },
+  ];
   if (announcer !== null) rounds.push({ run: announcer.round, everyMs: announceEveryMs });
   const operations = {
     published: {

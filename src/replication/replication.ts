@@ -164,6 +164,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     onFailure: (error) => deps.onFailure('the index of peers was not updated', error),
   });
   const sizes = createSizeRecorder({
+    leads: () => leadership.view().state === 'leader',
     mayAct: () => !deps.paused() && replica.mayAct() !== null,
     appliedIndex: node.stores.catalog.appliedIndex,
     isAlive: (peer) => deps.health.of(peer).state === 'alive',
@@ -185,6 +186,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     leaderSummary.note(null);
     holder.post({ type: 'leader-changed' });
     peerRows.trigger();
+    sizes.wake();
   }
 
   function onEngine(event: EngineEvent): void {

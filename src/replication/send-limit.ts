@@ -1,6 +1,7 @@
 /** Applies `content.sendBytesPerSecond` to the members in other zones, as they and it change. */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { ContentEngine } from '../content/api.ts';
+import { type Cancel, every } from '../system/ticks.ts';
 import type { ReplicationDeps } from './deps.ts';
 
 /** The cluster's settings change in place, without an event. */
@@ -19,7 +20,7 @@ export function createNodeSendLimit(
   engine: Pick<ContentEngine, 'setSendLimit' | 'takeSendTurn'>,
 ): NodeSendLimit {
   const { directory } = node;
-  let timer: NodeJS.Timeout | undefined;
+  let cancel: Cancel | undefined;
 
   const appliesTo = (peer: PeerId): boolean =>
     config.content.sendBytesPerSecond > 0 &&
@@ -36,9 +37,9 @@ export function createNodeSendLimit(
     start: () => {
       directory.onChange(update);
       update();
-      timer = setInterval(update, checkMs).unref();
+      cancel = every(checkMs, update);
     },
-    stop: () => clearInterval(timer),
+    stop: () => cancel?.(),
     appliesTo,
     turn: async (peer, bytes) => {
       if (bytes === 0 || !appliesTo(peer)) return;

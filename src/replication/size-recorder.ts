@@ -19,6 +19,8 @@ const idlePerWork = 20;
 const retryMsMax: Ms = 60_000;
 
 export interface SizeRecorderDeps {
+  /** If not, the loop sleeps until it is woken. */
+  readonly leads: () => boolean;
   readonly mayAct: () => boolean;
   readonly appliedIndex: () => LogIndex;
   readonly isAlive: (peer: PeerId) => boolean;
@@ -114,6 +116,7 @@ export function createSizeRecorder(deps: SizeRecorderDeps): ReconcileLoop {
   const loop = createReconcileLoop({
     periodMs,
     run,
+    sleeps: () => !deps.leads(),
     onFailure: deps.onFailure,
   });
   return loop;

@@ -5,6 +5,7 @@
 
 import type { Ms } from '../base/brand.ts';
 import { setHeapFlag } from './heap-flags.ts';
+import { every } from './ticks.ts';
 
 const checkMs: Ms = 500;
 /** An idle agent takes 1 to 5% of a core. */
@@ -34,7 +35,7 @@ export function createWorkClock(): () => Ms {
 export function saveMemoryWhenIdle(workMs = createWorkClock(), setFlags = setHeapFlag): void {
   let lastMs = workMs();
   let quietChecks = 0;
-  setInterval(() => {
+  every(checkMs, () => {
     const wasSaving = quietChecks >= quietChecksMin;
     const nowMs = workMs();
     quietChecks = nowMs - lastMs < busyShare * checkMs ? quietChecks + 1 : 0;
@@ -42,5 +43,5 @@ export function saveMemoryWhenIdle(workMs = createWorkClock(), setFlags = setHea
     const isSaving = quietChecks >= quietChecksMin;
     if (isSaving !== wasSaving)
       setFlags(isSaving ? '--memory-saver-mode' : '--no-memory-saver-mode');
-  }, checkMs).unref();
+  });
 }

@@ -6,6 +6,7 @@
 import { getHeapStatistics } from 'node:v8';
 import type { Ms } from '../base/brand.ts';
 import { collectHeap } from './garbage-collector.ts';
+import { every } from './ticks.ts';
 
 const checkMs: Ms = 1000;
 const busyShare = 0.05;
@@ -27,19 +28,20 @@ export function limitOldGeneration(): void {
   let lastCpuMs = cpuMsOfThread();
   let quietChecks = 0;
   let wasBusy = false;
-  setInterval(() => {
+  every(checkMs, () => {
     const cpuMs = cpuMsOfThread();
     const isBusy = cpuMs - lastCpuMs > busyShare * checkMs;
     lastCpuMs = cpuMs;
     quietChecks = isBusy ? 0 : quietChecks + 1;
     wasBusy ||= isBusy;
     const isResting = quietChecks >= quietChecksMin;
-    leastBytes = Math.min(leastBytes, heapBytes());
+    const bytes = heapBytes();
+    leastBytes = Math.min(leastBytes, bytes);
     const allowedBytes = Math.max(growthBytesMin[isResting ? 'resting' : 'busy'], leastBytes / 4);
-    if (heapBytes() - leastBytes < allowedBytes && !(isResting && wasBusy)) return;
+    if (bytes - leastBytes < allowedBytes && !(isResting && wasBusy)) return;
     collectHeap('major');
     wasBusy = !isResting;
     leastBytes = heapBytes();
     lastCpuMs = cpuMsOfThread();
-  }, checkMs).unref();
+  });
 }

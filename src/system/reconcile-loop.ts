@@ -4,12 +4,15 @@
  * triggered.
  */
 import type { Ms } from '../base/brand.ts';
+import { afterAbout, type Cancel } from './ticks.ts';
 
 export interface ReconcileLoop {
   start(): void;
   stop(): Promise<void>;
   /** Something may have changed. */
   trigger(): void;
+  /** Ends a sleep without haste: the next round comes within a period. */
+  wake(): void;
 }
 
 export interface ReconcileLoopOptions {
@@ -20,6 +23,8 @@ export interface ReconcileLoopOptions {
   readonly apartMs?: Ms;
   /** Multiplies `periodMs` and `apartMs`, and is asked after each round. */
   readonly stretch?: () => number;
+  /** Asked after each round. If true, only `trigger` or `wake` begins the next one. */
+  readonly sleeps?: () => boolean;
   /** May return how long it worked, without the time it spent waiting, to get a pause for it. */
   readonly run: () => Promise<Ms | undefined>;
   readonly onFailure: (error: unknown) => void;
@@ -28,12 +33,12 @@ export interface ReconcileLoopOptions {
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
 const shareMax = 9;
 const pauseMsMax = 1500;
-/** Rounds with a period of this or more begin at its multiples, and share a wake-up. */
-const gridMs: Ms = 500;
+/** Rounds with a period of this or more share their timers. */
+const sharedMsMin: Ms = 500;
 
 export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
   const { gatherMs = 0, apartMs = 0 } = options;
-  let timer: NodeJS.Timeout | null = null;
+  let cancel: Cancel | null = null;
   let dueMs = 0;
   let earliestMs = 0;
   let running: Promise<void> | null = null;
@@ -42,17 +47,24 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
 
   function arm(afterMs: Ms, isPeriodic = false): void {
     if (!started || running !== null) return;
-    const exactMs = Math.max(performance.now() + afterMs, earliestMs);
-    const isOnGrid = isPeriodic && afterMs >= gridMs;
-    const atMs = isOnGrid ? Math.round(exactMs / gridMs) * gridMs : exactMs;
-    if (timer !== null && dueMs <= atMs) return;
-    if (timer !== null) clearTimeout(timer);
+    const nowMs = performance.now();
+    const atMs = Math.max(nowMs + afterMs, earliestMs);
+    if (cancel !== null && dueMs <= atMs) return;
+    const waitMs = Math.max(afterMs, earliestMs - nowMs);
+    cancel?.();
     dueMs = atMs;
-    timer = setTimeout(begin, Math.max(0, atMs - performance.now()));
+    if (isPeriodic && afterMs >= sharedMsMin) {
+      cancel = afterAbout(waitMs, begin);
+      // The round may come this much later, and a trigger must not wait for it.
+      dueMs += sharedMsMin;
+      return;
+    }
+    const timer = setTimeout(begin, waitMs);
+    cancel = () => clearTimeout(timer);
   }
 
   function begin(): void {
-    timer = null;
+    cancel = null;
     triggered = false;
     const begunMs = performance.now();
     running = options
@@ -64,7 +76,8 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
         const factor = options.stretch?.() ?? 1;
         earliestMs = begunMs + Math.max(apartMs * factor, workedMs + pauseMs);
         running = null;
-        arm(triggered ? gatherMs : options.periodMs * factor, !triggered);
+        if (triggered) arm(gatherMs);
+        else if (!options.sleeps?.()) arm(options.periodMs * factor, true);
       });
   }
 
@@ -75,8 +88,12 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
     },
     stop: async () => {
       started = false;
-      if (timer !== null) clearTimeout(timer);
+      cancel?.();
+      cancel = null;
       await running;
+    },
+    wake: () => {
+      if (cancel === null) arm(options.periodMs, true);
     },
     trigger: () => {
       triggered = true;

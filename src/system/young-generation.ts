@@ -7,10 +7,14 @@
 import { getHeapSpaceStatistics } from 'node:v8';
 import { setHeapFlag } from './heap-flags.ts';
 import { busyShare, createWorkClock } from './memory-saver.ts';
+import { every } from './ticks.ts';
 
 /** The next doubling of a larger space would pass the limit. */
 const growsBelowBytes = 24 * 1024 * 1024;
 const checkMs = 1000;
+
+const youngBytes = (): number =>
+  getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
 
 export function limitYoungGeneration({ startsBusy = false } = {}): void {
   // By default the old generation may grow to four times its live size between collections.
@@ -24,11 +28,10 @@ export function limitYoungGeneration({ startsBusy = false } = {}): void {
     const nowMs = workMs();
     const isBusy = nowMs - lastMs >= busyShare * checkMs;
     lastMs = nowMs;
-    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
-    const wanted = isBusy && (young?.space_size ?? 0) < growsBelowBytes ? 2 : 1;
+    const wanted = isBusy && youngBytes() < growsBelowBytes ? 2 : 1;
     if (wanted !== factor) setHeapFlag(`--semi-space-growth-factor=${wanted}`);
     factor = wanted;
   };
   check();
-  setInterval(check, checkMs).unref();
+  every(checkMs, check);
 }

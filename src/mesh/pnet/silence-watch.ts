@@ -11,6 +11,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { Ms } from '../../base/brand.ts';
+import { type Cancel, every } from '../../system/ticks.ts';
 
 const tickMs: Ms = 1000;
 /** A peer is probed after this long without traffic in one of the two directions. */
@@ -88,7 +89,7 @@ async function readSendQueues(): Promise<ReadonlyMap<string, number>> {
 
 export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQueues): SilenceWatch {
   const peers = new Map<string, Map<WatchedConnection, Progress>>();
-  let timer: NodeJS.Timeout | null = null;
+  let cancel: Cancel | undefined;
   let isReading = false;
 
   function check(connection: WatchedConnection, last: Progress): void {
@@ -151,15 +152,15 @@ export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQue
         unsentMs: 0,
       });
       peers.set(connection.peer, connections);
-      timer ??= setInterval(tick, tickMs).unref();
+      cancel ??= every(tickMs, tick);
     },
     quietMsOf: (peer) => {
       const open = [...(peers.get(peer) ?? [])].filter(([{ socket }]) => !socket.destroyed);
       return open.length === 0 ? null : Math.min(...open.map(([, { quietMs }]) => quietMs));
     },
     stop: () => {
-      if (timer !== null) clearInterval(timer);
-      timer = null;
+      cancel?.();
+      cancel = undefined;
       peers.clear();
     },
   };

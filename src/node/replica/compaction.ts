@@ -5,6 +5,7 @@
  */
 import type { LogIndex } from '../../base/brand.ts';
 import type { Event, Status } from '../../consensus/api.ts';
+import { type Cancel, every } from '../../system/ticks.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
 const checkMs = 5000;
@@ -33,7 +34,7 @@ export interface CompactionDeps {
 }
 
 export function createCompaction(deps: CompactionDeps): Compaction {
-  let timer: NodeJS.Timeout | null = null;
+  let cancel: Cancel | undefined;
   let running: Promise<void> | null = null;
   let lastIndex: LogIndex = 0;
   /** The smallest size of the log since the last compaction. */
@@ -56,16 +57,16 @@ export function createCompaction(deps: CompactionDeps): Compaction {
 
   return {
     start: () => {
-      timer = setInterval(() => {
+      cancel = every(checkMs, () => {
         running ??= check()
           .catch((error: unknown) => deps.onFailure('the log was not compacted', error))
           .finally(() => {
             running = null;
           });
-      }, checkMs);
+      });
     },
     stop: async () => {
-      if (timer !== null) clearInterval(timer);
+      cancel?.();
       await running;
     },
   };

@@ -24,6 +24,7 @@ import type {
 } from '../../consensus/api.ts';
 import { createConsensus } from '../../consensus/consensus.ts';
 import type { Mesh } from '../../mesh/api.ts';
+import { type Cancel, every } from '../../system/ticks.ts';
 import { stateVersionKnown } from '../../wire/configuration.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Config } from '../config/config.ts';
@@ -227,7 +228,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
   const deadline = (timeoutMs: Ms): Ms => clock.now().monoMs + timeoutMs;
   let stalls = 0;
   let operation: MaintenanceFlags = { draining: false, paused: false, trouble: null };
-  let conditionsTimer: NodeJS.Timeout | null = null;
+  let stopConditions: Cancel | undefined;
 
   let health = (): number | null => null;
   let undialable = true;
@@ -266,10 +267,10 @@ export function createReplica(deps: ReplicaDeps): Replica {
       postConditions();
       compaction.start();
       folderWatch.start();
-      conditionsTimer = setInterval(postConditions, conditionsMs);
+      stopConditions = every(conditionsMs, postConditions);
     },
     stop: async () => {
-      if (conditionsTimer !== null) clearInterval(conditionsTimer);
+      stopConditions?.();
       await Promise.all([compaction.stop(), folderWatch.stop(), recoveryWatch.stop()]);
       loop.stop();
       const stopped = new AgentError('stopped', 'the agent is stopping');

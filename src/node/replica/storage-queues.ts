@@ -11,6 +11,7 @@ import type { AppliedResult } from '../../catalog/api.ts';
 import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
 import type { CatalogStore, LogStore } from '../../store/api.ts';
 import { atMost } from '../../system/deadline.ts';
+import { type Cancel, every } from '../../system/ticks.ts';
 import { looksLikeEdit } from '../../wire/edit-command.ts';
 import type { Entry } from '../../wire/entry.ts';
 
@@ -310,7 +311,7 @@ export function createFolderWatch(deps: {
   readonly storage: Pick<StorageQueues, 'checkFolder'>;
   readonly onFailure: (text: string, error: unknown) => void;
 }): FolderWatch {
-  let timer: NodeJS.Timeout | null = null;
+  let cancel: Cancel | undefined;
   let checking: Promise<void> | null = null;
   const check = (): void => {
     checking ??= deps.storage
@@ -322,10 +323,10 @@ export function createFolderWatch(deps: {
   };
   return {
     start: () => {
-      timer = setInterval(check, checkMs);
+      cancel = every(checkMs, check);
     },
     stop: async () => {
-      if (timer !== null) clearInterval(timer);
+      cancel?.();
       await checking;
     },
   };

@@ -5,6 +5,7 @@
  */
 import { performance } from 'node:perf_hooks';
 import type { Ms } from '../../base/brand.ts';
+import { atNext } from '../../system/ticks.ts';
 
 const busyPeriodMs: Ms = 40;
 const idlePeriodMs: Ms = 250;
@@ -25,21 +26,16 @@ export function createLoopLag(onSample: (lateMs: Ms) => void): LoopLag {
   let used = performance.eventLoopUtilization();
   let usedAtMs = performance.now();
   let periodMs = idlePeriodMs;
-  let timer = arm();
-
-  function arm(): NodeJS.Timeout {
-    const dueMs = performance.now() + periodMs;
-    // Node's timers round to whole milliseconds, so up to one of them is no lateness.
-    return setTimeout(() => sample(performance.now() - dueMs - 1), periodMs).unref();
-  }
+  let cancel = atNext(periodMs, sample);
 
   function sample(lateMs: Ms): void {
-    const late = Math.max(0, lateMs);
+    // Node's timers round to whole milliseconds, so up to one of them is no lateness.
+    const late = Math.max(0, lateMs - 1);
     recent[samples % recentMax] = late;
     samples += 1;
     onSample(late);
     choosePeriod();
-    timer = arm();
+    cancel = atNext(periodMs, sample);
   }
 
   function choosePeriod(): void {
@@ -59,6 +55,6 @@ export function createLoopLag(onSample: (lateMs: Ms) => void): LoopLag {
       samples = 0;
       return sorted[Math.floor(sorted.length * 0.99)] ?? 0;
     },
-    stop: () => clearTimeout(timer),
+    stop: () => cancel(),
   };
 }

@@ -153,6 +153,7 @@ export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
   const loop = createReconcileLoop({
     periodMs,
     run,
+    sleeps: () => !isOnTrial && recordedReleases.every(isRecorded),
     onFailure: (error) => deps.onFailure('the state version was not raised', error),
   });
   return {

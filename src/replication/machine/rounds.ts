@@ -55,7 +55,8 @@ export function createRounds(scheduler: Scheduler, options: RoundsOptions): Roun
       const workedMs = outcome.ok ? outcome.value : 0;
       const idleMs = Math.max(Math.min(workedMs * idlePerWork, idleMsMax), workedMs);
       const earliestMs = begunMs + Math.max(apartMs, workedMs + idleMs);
-      if (yield* changed.wait(options.periodMs)) yield* triggered.wait(gatherLateMs);
+      if (yield* changed.wait(options.periodMs + gatherMs)) yield* triggered.wait(gatherLateMs);
+      else if (scheduler.nowMs() >= earliestMs) continue;
       yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs()));
     }
   }
