@@ -25,6 +25,8 @@ const silentRoundsMax = 2;
 const slowRoundsMax = 20;
 /** Longer than the pause between the probes of a peer that only receives. */
 const advancesWithinMs: Ms = 8000;
+/** An answer replaces a ping only on a link that has been quiet for at most this long. */
+const answerLastsMs: Ms = 1000;
 /** Rounds in a row that a peer may lack our gossip stream. */
 const muteRoundsMax = 2;
 /** A surplus connection is left alone while it is young: streams are still being opened on it. */
@@ -111,7 +113,8 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   async function measure(peer: PeerId): Promise<void> {
     const rttMs = answeredInMs.get(peer);
     const isSound = !silent.has(peer) && links.state(peer)?.connections.length === 1;
-    if (rttMs !== undefined && isSound) return links.setRtt(peer, rttMs);
+    if (rttMs !== undefined && isSound && quietMsOf(peer) <= answerLastsMs)
+      return links.setRtt(peer, rttMs);
     const startedMs = deps.monoMs();
     try {
       await deps.asker(peer).ping(pingTimeoutMs);

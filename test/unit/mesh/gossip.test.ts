@@ -2,7 +2,7 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
 import { createGossiper, type Gossiper } from '../../../src/mesh/gossip.ts';
 import type { Host } from '../../../src/mesh/host.ts';
@@ -13,7 +13,13 @@ import { encodeGossip } from '../../../src/wire/gossip.ts';
 const wallMs = 1_000_000_000;
 /** What is pushed arrives nowhere: what arrives, arrives by exchange. */
 const silentHost = {
-  services: { pubsub: { publish: async () => ({ recipients: [] }) } },
+  services: {
+    pubsub: {
+      publish: async () => ({ recipients: [] }),
+      topicValidators: new Map(),
+      subscribe: () => undefined,
+    },
+  },
 } as unknown as Host;
 /** Members of the cluster, as both see it. */
 let members = 2;
@@ -168,4 +174,25 @@ test('a health record that overtakes its certificate counts once that has arrive
   });
   await give(await b.records.say('members', body));
   expect(a.records.size).toBe(2);
+});
+
+test('exchanges that find nothing get rarer, except in a large cluster or after a new link', async () => {
+  const [a] = await pair();
+  vi.useFakeTimers();
+  onTestFinished(() => {
+    a.gossiper.stop();
+    vi.useRealTimers();
+    members = 2;
+  });
+  async function exchangesIn(ms: number): Promise<number> {
+    await vi.advanceTimersByTimeAsync(ms);
+    return a.asked.splice(0).length;
+  }
+  members = 100;
+  a.gossiper.start();
+  expect(await exchangesIn(120_000)).toBeGreaterThanOrEqual(30);
+  members = 2;
+  expect(await exchangesIn(120_000)).toBeLessThanOrEqual(20);
+  a.gossiper.opened('another');
+  expect(await exchangesIn(20_000)).toBeGreaterThanOrEqual(5);
 });

@@ -76,6 +76,24 @@ test('an answering peer is measured and left alone', async () => {
   expect(seen).toEqual({ aborted: 0, closed: [], identified: 0, rtts: [1, 1, 1, 1, 1] });
 });
 
+test.each([
+  [0, [7, 1]],
+  [2000, [1, 1]],
+])(
+  'an answered probe replaces one ping, unless the link is quiet: %i ms',
+  async (quietMs, rtts) => {
+    const { seen, upkeep } = build({
+      connections: [{ streams: [gossiping] }],
+      answers: true,
+      quietMs,
+    });
+    upkeep.answered('m', 7);
+    await upkeep.round();
+    await upkeep.round();
+    expect(seen.rtts).toEqual(rtts);
+  },
+);
+
 test('a peer that answers nothing for two rounds loses all its connections', async () => {
   const connections = [{ streams: [gossiping] }, { streams: [gossiping] }];
   const { seen, upkeep } = build({ connections, answers: false });
