@@ -5,11 +5,11 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { constants, setPriority } from 'node:os';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { Functions } from './call-protocol.ts';
 import { type Caller, type CallOptions, type Calls, createCaller } from './caller.ts';
+import { lowerPriority, sharesCpuBySession } from './child-priority.ts';
 
 export interface ChildOptions {
   /** For error messages. */
@@ -57,7 +57,9 @@ async function megabytesOf(pid: number | undefined): Promise<number> {
 function launch<F extends Functions<F>>(options: ChildOptions, onIdle: () => void): Running<F> {
   const { name, file, input = null, env, nodeFlags = [], megabytesMax, callMsMax } = options;
   const heapLimit = megabytesMax === undefined ? [] : [`--max-old-space-size=${megabytesMax}`];
+  const detached = sharesCpuBySession();
   const child = fork(file, [JSON.stringify(input)], {
+    detached,
     env: { ...process.env, ...env },
     execArgv: [...heapLimit, ...nodeFlags],
     serialization: 'advanced',
@@ -104,11 +106,7 @@ function launch<F extends Functions<F>>(options: ChildOptions, onIdle: () => voi
     if (child.pid === undefined) end(error.message);
   });
   child.on('exit', (code, signal) => end(signal ?? `exit code ${code}`));
-  try {
-    if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
-  } catch {
-    // The agent already runs at a lower priority, which the child inherits.
-  }
+  if (child.pid !== undefined) lowerPriority(child.pid, detached);
   return { child, caller, exited, kill };
 }
 

@@ -1,4 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { sharesCpuBySession } from '../../../src/system/child-priority.ts';
 import { type ChildOptions, createChildService } from '../../../src/system/child-service.ts';
 import type { Misbehaving } from './misbehaving-child.ts';
 
@@ -22,6 +24,17 @@ test('a child passes errors on, ends when idle and starts again', async () => {
   await expect.poll(child.isRunning).toBe(false);
   expect(await child.call('pid')).not.toBe(first);
 });
+
+test.runIf(sharesCpuBySession())(
+  "a child's session has a low priority, and ours keeps its own",
+  async () => {
+    const groupOf = (pid: number): string => readFileSync(`/proc/${pid}/autogroup`, 'latin1');
+    const own = groupOf(process.pid);
+    const pid = await childWith({}).call('pid');
+    await expect.poll(() => groupOf(pid), { timeout: 20_000 }).toMatch(/nice 1\d/);
+    expect(groupOf(process.pid)).toBe(own);
+  },
+);
 
 test('a child that exceeds its deadline is killed', async () => {
   await expect(childWith({ callMsMax: 500 }).call('spin')).rejects.toThrow(
