@@ -7,6 +7,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
+import { failoverFirstMs } from '../node/replica/leadership.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import { crowdFactor } from '../wire/gossip-pace.ts';
 import type { Summary } from '../wire/node-message.ts';
@@ -181,10 +182,22 @@ export function createReplication(deps: ReplicationDeps): Replication {
     askLeader: requests.copies,
   });
 
+  let lastLeader: PeerId | null = null;
+  let lostMs: Ms = Number.NEGATIVE_INFINITY;
+
+  /** For how much longer a failover goes first. */
+  function failoverLeftMs(): Ms {
+    const isLost = node.mesh.links().some((link) => link.peerId === lastLeader && !link.connected);
+    if (isLost) lostMs = performance.now();
+    lastLeader = leadership.view().leader;
+    return Math.max(0, lostMs + failoverFirstMs - performance.now());
+  }
+
   function onLeader(): void {
-    leader.follow();
+    const waitMs = failoverLeftMs();
+    leader.follow(waitMs);
     leaderSummary.note(null);
-    holder.post({ type: 'leader-changed' });
+    holder.post({ type: 'leader-changed', waitMs });
     peerRows.trigger();
     sizes.wake();
   }
@@ -207,6 +220,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     upkeep.serve();
     relay.serve();
     directory.onChange(() => peerRows.trigger());
+    lastLeader = leadership.view().leader;
     leadership.onChange(onLeader);
     leader.follow();
     holder.start();

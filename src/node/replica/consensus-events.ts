@@ -11,6 +11,7 @@ import { machineMonoMs } from '../../system/system-clock.ts';
 import type { Command } from '../../wire/command.ts';
 import type { EventLog } from '../telemetry/event-log.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
+import { failoverFirstMs } from './leadership.ts';
 import type { Directory } from './peer-directory.ts';
 
 /** At most this many events of one kind are logged per `sameMs`. */
@@ -48,6 +49,7 @@ export function createConsensusEventSink(
 ): (event: ConsensusEvent, directory: Directory) => void {
   const { clock, metrics, events } = deps;
   const isNews = createRepeats(clock);
+  let linkGoneMs = Number.NEGATIVE_INFINITY;
   let membersBefore: ReadonlySet<PeerId> = new Set();
 
   return (event, directory) => {
@@ -59,6 +61,7 @@ export function createConsensusEventSink(
         metrics.count('elections');
         const leader = event.leader === null ? null : nameOf(event.leader);
         const { state, term, reason } = event;
+        if (reason === 'leader-link-gone') linkGoneMs = clock.now().monoMs;
         if (isNews([state, term, leader, reason]))
           events.append('state-changed', { state, term, leader, reason });
         return;
@@ -115,8 +118,11 @@ export function createConsensusEventSink(
         const { won, term, kind, linksClosed, answers } = ballot;
         if (won || isNews(['ballot', term, kind, linksClosed, answers]))
           events.append('ballot', { ...ballot });
-        if (ballot.won && ballot.kind === 'vote' && ballot.candidate === directory.self)
-          deps.propose({ type: 'ballot.put', ballot: { ...ballot } });
+        if (!won || kind !== 'vote' || ballot.candidate !== directory.self) return;
+        const put = (): void => deps.propose({ type: 'ballot.put', ballot: { ...ballot } });
+        const waitMs = linkGoneMs + failoverFirstMs - clock.now().monoMs;
+        if (waitMs > 0) setTimeout(put, waitMs).unref();
+        else put();
         return;
       }
     }

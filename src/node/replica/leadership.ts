@@ -10,6 +10,12 @@ import type { Answer } from '../../wire/answers/answer.ts';
 /** At start, deferrable work waits up to this long so that the election goes first. */
 const electionFirstMs: Ms = 2000;
 
+/**
+ * After a leader's death, deferrable work waits this long, so that the election and the waiting
+ * writes go first. The next leader can't act sooner anyway.
+ */
+export const failoverFirstMs: Ms = 200;
+
 export interface LeaderView {
   readonly state: NodeState;
   readonly term: Term;

@@ -24,8 +24,8 @@ export interface LeaderPorts extends Pick<Handlers<LeaderCalls>, 'order' | 'hold
 }
 
 export interface LeaderDriver {
-  /** Starts or ends a machine, as the node's leadership requires. */
-  follow(): void;
+  /** Starts or ends a machine, as the node's leadership requires. A request ends the wait. */
+  follow(waitMs?: Ms): void;
   stop(): void;
   post(event: LeaderEvent): void;
   /** Fails with `not-leader` if this node does not lead, or stops leading before the answer. */
@@ -46,6 +46,7 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
       replica.proposer.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs }),
   };
   let current: ReturnType<typeof launch> | null = null;
+  let waiting: NodeJS.Timeout | undefined;
   let isStopped = false;
 
   function isUpdating(): boolean {
@@ -85,12 +86,20 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
     return { term, leader, driver };
   }
 
-  function follow(): void {
+  function follow(waitMs: Ms = 0): void {
+    clearTimeout(waiting);
+    waiting = undefined;
     const { state, term } = leadership.view();
     const leads = state === 'leader' && !isStopped;
     if (leads && current?.term === term) return;
     current?.driver.stop(notLeader());
-    current = leads ? launch(term) : null;
+    current = leads && waitMs === 0 ? launch(term) : null;
+    if (leads && waitMs > 0) waiting = setTimeout(() => follow(), waitMs);
+  }
+
+  function needed(): typeof current {
+    if (waiting !== undefined) follow();
+    return current;
   }
 
   return {
@@ -100,7 +109,7 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
       follow();
     },
     post: (event) => current?.driver.post(event),
-    request: (name, args) => current?.driver.request(name, args) ?? Promise.reject(notLeader()),
-    summary: () => current?.leader.summary() ?? null,
+    request: (name, args) => needed()?.driver.request(name, args) ?? Promise.reject(notLeader()),
+    summary: () => needed()?.leader.summary() ?? null,
   };
 }

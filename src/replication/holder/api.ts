@@ -115,7 +115,8 @@ export type AddEvent =
 export type HolderEvent =
   | AddEvent
   | Applied
-  | { readonly type: 'leader-changed' }
+  /** `waitMs` delays the first report. */
+  | { readonly type: 'leader-changed'; readonly waitMs?: Ms }
   | { readonly type: 'copy-changed'; readonly status: CopyStatus }
   /** A read has found a corrupt or missing block. */
   | { readonly type: 'damage' }

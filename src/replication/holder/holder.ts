@@ -114,7 +114,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
         break;
       case 'leader-changed':
         drops.revokeReleases();
-        reporter.leaderChanged();
+        reporter.leaderChanged(event.waitMs ?? 0);
         break;
       case 'copy-changed':
         reporter.copyChanged(event.status.cid, event.status);

@@ -43,7 +43,7 @@ export interface ReporterDeps {
 
 export interface Reporter {
   start(): void;
-  leaderChanged(): void;
+  leaderChanged(waitMs: Ms): void;
   /** Any copy has changed; null if it is gone. */
   copyChanged(cid: CidText, status: CopyStatus | null): void;
   /** An exception has changed; null if it has ended. */
@@ -208,8 +208,9 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     hurry: () => {
       if (listing !== null) hurried.raise();
     },
-    leaderChanged: () => {
-      firstDelayMs = firstReportMs(context.members(), context.prng.float(), context.holdsContent());
+    leaderChanged: (waitMs) => {
+      firstDelayMs =
+        waitMs + firstReportMs(context.members(), context.prng.float(), context.holdsContent());
       hurried.raise();
     },
   };

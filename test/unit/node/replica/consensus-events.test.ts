@@ -13,16 +13,18 @@ function historyOf(cluster: Cluster, id: string) {
   const node = cluster.node(id);
   const told: { readonly type: string; readonly data: Record<string, unknown> }[] = [];
   const append: EventLog['append'] = (type, data) => void told.push({ type, data });
+  const proposed: string[] = [];
   const sink = createConsensusEventSink({
     clock: { now: () => cluster.now(node), wallMs: () => 0 },
     metrics,
     events: { append } as EventLog,
-    propose: () => undefined,
+    propose: ({ type }) => void proposed.push(type),
   });
   const directory = { self: id, nameOf: (peer: string) => peer } as Directory;
   node.facts.length = 0;
   return {
     told,
+    proposed,
     run: (ms: number) => {
       cluster.run(ms);
       for (const fact of node.facts.splice(0)) sink(fact, directory);
@@ -51,4 +53,13 @@ test('so do minutes in which a voter reaches the others and not the leader', () 
   run(180_000);
   expect(told.map(({ type }) => type)).toContain('state-changed');
   expect(told.length).toBeLessThan(30);
+});
+
+test("after a leader's death, the winner's ballot lets the waiting writes go first", async () => {
+  const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
+  const { proposed, run } = historyOf(cluster, 'b');
+  cluster.kill('a');
+  run(50);
+  expect(proposed).toEqual([]);
+  await expect.poll(() => proposed).toEqual(['ballot.put']);
 });
