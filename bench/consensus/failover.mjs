@@ -1,9 +1,13 @@
 // Losing the leader, as a caller sees it: from the signal to the first write that was sent after it
 // and acknowledged, through the port of a node that stays. Three voters each, alternating. Ten rounds
 // tell the medians; those after them only kill our own leader, which shows how bad the rare ones are.
-// `--only kill` runs just kill -9, beside etcd at its defaults.
+// `--only kill` runs just kill -9, beside etcd at its defaults. `--only demo` compares the first
+// failover of `demo --script failover` with that of a warm cluster.
+import { execFile } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { until } from '../../src/cli/demo/wait.ts';
+import { programOf } from '../harness/cluster.mjs';
 import { median, quantile, rounded, row } from '../harness/figures.mjs';
 import { compared, peers, startSystems, systems, tuning } from './systems.mjs';
 
@@ -108,9 +112,39 @@ async function killsOnly(rounds, say) {
   };
 }
 
+/** Runs the demo as a user does. */
+async function firstOfDemoMs() {
+  const { BELLWETHER_INDEX_ENABLED: _, ...env } = process.env;
+  const words = [programOf(), 'demo', '--script', 'failover'];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { env });
+  return JSON.parse(stdout).failoverMs;
+}
+
+async function demoOnly(rounds, say) {
+  const system = await systems[0].start(say);
+  const warm = [];
+  const demo = [];
+  try {
+    for (let i = 1; i <= rounds; i++) {
+      demo.push(await firstOfDemoMs());
+      warm.push((await round(system, 'SIGKILL', `warm-${i}`)).failoverMs);
+      say(`round ${i}: demo ${demo.at(-1)} ms, warm cluster ${rounded(warm.at(-1))} ms`);
+    }
+  } finally {
+    await system.end();
+  }
+  const beside = { unit: 'ms', peer: median(warm), peerName: "a warm cluster's median" };
+  const rows = [
+    row({ what: "the demo's first failover, median", ours: median(demo), ...beside }),
+    row({ what: "the demo's first failover, slowest", ours: Math.max(...demo), ...beside }),
+  ];
+  return { rows, rounds, profileText: '' };
+}
+
 export async function run({ rounds, only, say }) {
   if (only === 'kill') return killsOnly(rounds, say);
-  if (only !== undefined) throw new Error(`--only takes kill, not ${only}`);
+  if (only === 'demo') return demoOnly(rounds, say);
+  if (only !== undefined) throw new Error(`--only takes kill or demo, not ${only}`);
   const cold = await coldStarts(rounds, say);
   const lost = await failovers({ rounds, say });
   const inOrder = (key, values) =>
