@@ -11,7 +11,6 @@
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { Ms } from '../../base/brand.ts';
-import { type Cancel, every } from '../../system/ticks.ts';
 
 const tickMs: Ms = 1000;
 /** A peer is probed after this long without traffic in one of the two directions. */
@@ -89,7 +88,7 @@ async function readSendQueues(): Promise<ReadonlyMap<string, number>> {
 
 export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQueues): SilenceWatch {
   const peers = new Map<string, Map<WatchedConnection, Progress>>();
-  let cancel: Cancel | undefined;
+  let timer: NodeJS.Timeout | null = null;
   let isReading = false;
 
   function check(connection: WatchedConnection, last: Progress): void {
@@ -152,15 +151,15 @@ export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQue
         unsentMs: 0,
       });
       peers.set(connection.peer, connections);
-      cancel ??= every(tickMs, tick);
+      timer ??= setInterval(tick, tickMs).unref();
     },
     quietMsOf: (peer) => {
       const open = [...(peers.get(peer) ?? [])].filter(([{ socket }]) => !socket.destroyed);
       return open.length === 0 ? null : Math.min(...open.map(([, { quietMs }]) => quietMs));
     },
     stop: () => {
-      cancel?.();
-      cancel = undefined;
+      if (timer !== null) clearInterval(timer);
+      timer = null;
       peers.clear();
     },
   };

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { sharesCpuBySession } from '../../../src/system/child-priority.ts';
 import { type ChildOptions, createChildService } from '../../../src/system/child-service.ts';
@@ -25,16 +26,14 @@ test('a child passes errors on, ends when idle and starts again', async () => {
   expect(await child.call('pid')).not.toBe(first);
 });
 
-test.runIf(sharesCpuBySession())(
-  "a child's session has a low priority, and ours keeps its own",
-  async () => {
-    const groupOf = (pid: number): string => readFileSync(`/proc/${pid}/autogroup`, 'latin1');
-    const own = groupOf(process.pid);
-    const pid = await childWith({}).call('pid');
-    await expect.poll(() => groupOf(pid), { timeout: 20_000 }).toMatch(/nice 1\d/);
-    expect(groupOf(process.pid)).toBe(own);
-  },
-);
+test('a child has a low priority, also among sessions', async () => {
+  const pid = await childWith({}).call('pid');
+  expect(getPriority(pid)).toBeGreaterThanOrEqual(10);
+  if (!sharesCpuBySession()) return;
+  const groupOf = (of: number): string => readFileSync(`/proc/${of}/autogroup`, 'latin1');
+  await expect.poll(() => groupOf(pid), { timeout: 20_000 }).toMatch(/nice 1\d/);
+  expect(groupOf(process.pid)).not.toBe(groupOf(pid));
+});
 
 test('a child that exceeds its deadline is killed', async () => {
   await expect(childWith({ callMsMax: 500 }).call('spin')).rejects.toThrow(
