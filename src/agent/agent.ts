@@ -16,6 +16,7 @@ import { startTracing } from '../node/telemetry/start-tracing.ts';
 import { bestGatewayOf, type PublicAddress } from '../publish/address.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';
+import { pushedMembersMax } from '../wire/gossip-pace.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
 import { type Context, createContext } from './context.ts';
 import { createFacade } from './facade.ts';
@@ -48,6 +49,28 @@ const leadershipOfLoops = ({ node }: Services, loops: Loops): Part => ({
   },
 });
 
+/**
+ * Without a session, a node's first write takes two commits, which doubles its wait in a failover.
+ * In a large cluster most nodes never write, and every member would apply their entries.
+ */
+const earlySession = ({ node }: Services): Part => ({
+  start: () => {
+    const { leadership, directory, replica, self } = started(node);
+    let isDone = false;
+    function prepare(): void {
+      const { members } = directory.configuration();
+      const own = members.find(({ peerId }) => peerId === self);
+      if (isDone || own === undefined || leadership.view().leader === null) return;
+      isDone = true;
+      const writes = own.role === 'master' || own.role === 'worker';
+      if (writes && members.length <= pushedMembersMax) replica.proposer.prepare();
+    }
+    leadership.onChange(prepare);
+    directory.onChange(prepare);
+    prepare();
+  },
+});
+
 function partsOf(context: Context, services: Services, agent: RunningAgent, loops: Loops): Part[] {
   const { config, options, onFailure } = context;
   const { ports, tls = null } = options;
@@ -66,6 +89,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
     inOrder([
       // The daemons are supervised whether or not this node ever joins.
       together([services.node, daemons(context, services)]),
+      earlySession(services),
       services.askDaemons,
       services.health,
       services.view,

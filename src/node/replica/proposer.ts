@@ -39,6 +39,8 @@ export interface ProposeOptions {
 
 export interface Proposer {
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
+  /** Opens the session now. If that fails, the first command opens one. */
+  prepare(): void;
   outcome(ref: number, outcome: Outcome): void;
   /** Sent commands end as unknown. Unsent ones had no effect and fail with `error`. */
   stop(error: AgentError): void;
@@ -231,6 +233,13 @@ export function createProposer(deps: ProposerDeps): Proposer {
         () => propose(command, options),
         ({ ok, index }) => ({ 'bellwether.applied': ok, 'bellwether.log.index': index }),
       ),
+    prepare: () => {
+      opening ??= openSession();
+      const attempt = opening;
+      attempt.catch(() => {
+        if (opening === attempt) opening = null;
+      });
+    },
     outcome: (ref, outcome) => waiters.settle(ref, outcome),
     stop: (error) => {
       stopped = error;

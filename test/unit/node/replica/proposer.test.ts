@@ -89,6 +89,19 @@ describe('proposer', () => {
     expect(await Promise.all(both)).toEqual([applied(2), applied(3)]);
   });
 
+  test('a prepared session saves the first command a commit, and a refused one is forgotten', async () => {
+    const { proposer, sent, answer, turn, propose } = setUp();
+    proposer.prepare();
+    proposer.outcome(sent[0]?.ref ?? 0, { type: 'refused', code: 'no-quorum', detail: '' });
+    await turn();
+    proposer.prepare();
+    answer(1, applied(1));
+    const first = propose();
+    await turn();
+    answer(2, applied(2));
+    expect(await first).toEqual(applied(2));
+  });
+
   test('never has a number further from the oldest unfinished than the window', async () => {
     const { sent, answer, turn, propose } = setUp(4);
     const all = Array.from({ length: 6 }, () => propose());
