@@ -14,6 +14,7 @@ export const kinds = {
   syncs: 'syncs',
   messages: 'thread messages',
   frames: 'mesh frames',
+  timers: 'timers that rang',
   bytes: 'bytes written',
 };
 

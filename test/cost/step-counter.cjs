@@ -56,6 +56,17 @@ before(Socket.prototype, '_writeGeneric', (socket) => {
   count('frames', socket.encrypted ? 'blocks' : 'mesh');
 });
 
+for (const name of ['setTimeout', 'setInterval']) {
+  const counting = (task) =>
+    function (...args) {
+      count('timers', task.name);
+      return task.apply(this, args);
+    };
+  globalThis[name] = new Proxy(globalThis[name], {
+    apply: (usual, _, [task, ...rest]) => usual(counting(task), ...rest),
+  });
+}
+
 createServer((socket) => {
   socket.end(JSON.stringify(counts));
   counts = {};
