@@ -7,6 +7,9 @@ import { S3Error } from '../error.ts';
 
 export interface S3Request {
   readonly method: string;
+  /** Whether the client uses TLS, with this node or with a proxy. */
+  readonly isSecure: boolean;
+  readonly hasBucketInHost: boolean;
   /** As it was sent, with its escapes. */
   readonly path: string;
   /** Empty for a request to the service. */
@@ -75,7 +78,17 @@ export function s3RequestOf(
   const [first = '', ...others] = unescapedText(path).slice(1).split('/');
   const bucket = hosted ?? first;
   const key = (hosted === null ? others : [first, ...others]).join('/');
-  return { method: raw.method ?? '', path, bucket, key, query, headers };
+  const isSecure = 'encrypted' in raw.socket || headers.get('x-forwarded-proto') === 'https';
+  const hasBucketInHost = hosted !== null;
+  return { method: raw.method ?? '', isSecure, hasBucketInHost, path, bucket, key, query, headers };
+}
+
+/** The object's URL, in the style of the request. */
+export function objectUrlOf(request: S3Request): string {
+  const { isSecure, hasBucketInHost, headers, bucket, key } = request;
+  const path = hasBucketInHost ? key : `${bucket}/${key}`;
+  const escaped = path.split('/').map(encodeURIComponent).join('/');
+  return `${isSecure ? 'https' : 'http'}://${headers.get('host')}/${escaped}`;
 }
 
 /** A whole number in the query, or undefined. */
