@@ -58,6 +58,7 @@ function listedName(db: DatabaseSync, record: NameRecord): ListedName {
     keepForMs: settings.keepForMs ?? null,
     quotaBytes: settings.quotaBytes ?? null,
     hasCors: indexGet(db, corsRows.at(name)) !== null,
+    ...(settings.bucketPolicy && { hasPolicy: true }),
     public: settings.public,
     site: {
       listing: settings.listing,

@@ -86,6 +86,19 @@ export interface NamePolicy extends Copies {
   readonly on: Rule;
 }
 
+export const publicActions = ['GetObject', 'ListBucket', 'GetBucketLocation'] as const;
+export type PublicAction = (typeof publicActions)[number];
+
+/** Opens a public name to anonymous requests on the S3 port. */
+export interface BucketPolicy {
+  /** The client's JSON. */
+  readonly document: string;
+  readonly actions: readonly PublicAction[];
+  /** What it has changed, and its deletion undoes. A user who gives that setting takes it over. */
+  readonly madePublic: boolean;
+  readonly hidListing: boolean;
+}
+
 /** Fields that a later release adds here are kept by every change. */
 export interface NameSettings {
   /** The number of versions that stay pinned, the current one included. */
@@ -110,6 +123,7 @@ export interface NameSettings {
   readonly quotaBytes?: number | null;
   /** A version goes this long after it was replaced, even if `keep` would leave it. */
   readonly keepForMs?: Ms | null;
+  readonly bucketPolicy?: BucketPolicy;
 }
 
 export const settingsDefault: NameSettings = {

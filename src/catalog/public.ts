@@ -11,7 +11,7 @@ import { reservedPrefix } from '../wire/reserved-keys.ts';
 import type { Row } from '../wire/row.ts';
 import { defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
-import { allNames, type Lending, lendingOf, namesGet } from './names.ts';
+import { allNames, type Lending, lendingOf, namesGet, type PublicAction } from './names.ts';
 import { allPages, defineQuery, pageLimitMax } from './query.ts';
 import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
@@ -52,7 +52,13 @@ export const publicAmong = defineQuery(
 );
 
 export interface PublicRoots {
-  readonly names: { name: string; cid: CidText; domain: string | null; lending: Lending | null }[];
+  readonly names: {
+    name: string;
+    cid: CidText;
+    domain: string | null;
+    lending: Lending | null;
+    s3Actions?: PublicAction[];
+  }[];
   readonly pins: { cid: CidText; name: string }[];
   /** The CIDs of rows whose pin is gone. */
   readonly stale: CidText[];
@@ -64,7 +70,8 @@ export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
     const { name, versions, settings } = record;
     if (!settings.public) continue;
     const lending = lendingOf(record);
-    roots.names.push({ name, cid: versions[0].cid, domain: settings.domain, lending });
+    const s3 = settings.bucketPolicy && { s3Actions: [...settings.bucketPolicy.actions] };
+    roots.names.push({ name, cid: versions[0].cid, domain: settings.domain, lending, ...s3 });
   }
   for (const { entries } of allPages((after) => indexList(db, { ...markRows.range, after })))
     for (const entry of entries) {

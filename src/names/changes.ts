@@ -32,6 +32,7 @@ import type { SimpleCommand } from '../wire/command.ts';
 import { corsRows } from '../wire/cors-rules.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import type { NameDeps, PolicyDeps } from './api.ts';
+import type { WantedPolicy } from './bucket-policy.ts';
 import {
   checkNameCount,
   checkVersion,
@@ -130,6 +131,7 @@ async function checkedSettings(deps: NameDeps, move: Move, old: NameRecord | nul
   const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
   if (before.listing && !after.listing) await deps.features.require('hidden-listings');
   if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
+  if (move.settings?.bucketPolicy) await deps.features.require('bucket-policies');
   for (const { id, host, as } of rules.claimsOfName(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
@@ -290,12 +292,12 @@ export async function addVersion(
 export function changeSettings(
   deps: NameDeps,
   change: NameChange,
-  changed: (old: NameSettings) => NameSettings,
+  changed: (old: NameSettings, record: NameRecord) => NameSettings | Promise<NameSettings>,
 ): Promise<NameVersion> {
   return changeName(deps, change, async (old) => {
     if (old === null) throw noName(change.name);
     const { name, versions } = old;
-    const settings = changed(old.settings);
+    const settings = await changed(old.settings, old);
     const isSame = isDeepStrictEqual(settings, old.settings);
     return {
       commands: isSame ? [] : writeName(name, old, { versions, settings }),
@@ -303,6 +305,16 @@ export function changeSettings(
     };
   });
 }
+
+/** null deletes it. It passes the checks of any other change of `public`. */
+export const setBucketPolicy = (
+  deps: NameDeps,
+  change: NameChange & Pick<Move, 'gatewayDomain'>,
+  bucketPolicy: WantedPolicy | null,
+): Promise<NameVersion> =>
+  changeSettings(deps, change, (_, old) =>
+    checkedSettings(deps, { ...change, settings: { bucketPolicy } }, old),
+  );
 
 export const unfollow = (deps: NameDeps, change: NameChange): Promise<NameVersion> =>
   changeSettings(deps, change, (old) => ({ ...old, follow: null }));

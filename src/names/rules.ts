@@ -22,27 +22,21 @@ import {
 import { type Replicated, supersedes } from '../pins/rules.ts';
 import { subdomainOf } from '../publish/address.ts';
 import type { SimpleCommand } from '../wire/command.ts';
+import { type WantedAccess, withPolicyChange } from './bucket-policy.ts';
 import { checkUnfollowed } from './edit/rules.ts';
 
 export const keepMax = 50;
 export const domainsMax = 20;
 
-type PlainSetting =
-  | 'keep'
-  | 'keepForMs'
-  | 'quotaBytes'
-  | 'public'
-  | 'listing'
-  | 'previousFilesMs'
-  | 'published';
+type PlainSetting = 'keep' | 'keepForMs' | 'quotaBytes' | 'previousFilesMs' | 'published';
 
 /** What is left out stays as it is. */
 export type WantedSettings = {
   readonly [K in PlainSetting]?: NameSettings[K] | undefined;
-} & {
-  /** These domains replace all that the name has. The others redirect to the first. */
-  readonly domain?: string | readonly string[] | null | undefined;
-};
+} & WantedAccess & {
+    /** These domains replace all that the name has. The others redirect to the first. */
+    readonly domain?: string | readonly string[] | null | undefined;
+  };
 
 function domainSettingsOf(
   wanted: string | readonly string[] | null,
@@ -56,9 +50,10 @@ export function nameSettingsOf(
   old: NameRecord | null,
   wanted: WantedSettings & { readonly follow?: Follow | undefined },
 ): NameSettings {
-  const given = Object.entries(wanted).filter(([, value]) => value !== undefined);
+  const { bucketPolicy: _policy, ...plain } = wanted;
+  const given = Object.entries(plain).filter(([, value]) => value !== undefined);
   const settings: NameSettings = {
-    ...(old?.settings ?? settingsDefault),
+    ...withPolicyChange(old?.settings ?? settingsDefault, wanted),
     ...Object.fromEntries(given),
     ...(wanted.domain !== undefined && domainSettingsOf(wanted.domain)),
   };

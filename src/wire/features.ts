@@ -51,6 +51,8 @@ const features = {
   'name-allocations': { release: '0.6', what: 'the leader places a name' },
   // Refuse the request as malformed.
   'chain-renewal': { release: '0.6', what: 'a chain store can be renewed' },
+  // Keep the policy when the name is made private.
+  'bucket-policies': { release: '0.6', what: 'a bucket can get a policy' },
 } as const satisfies Record<string, { release: Release; what: string }>;
 export type Feature = keyof typeof features;
 

@@ -95,6 +95,7 @@ async function bringBack(
   else if (domains !== '') notes.push(`has no domain until '${set}${domains}'`);
   if (site.follows !== null)
     notes.push(`follows nothing until 'bellwether name follow ${name} ${site.follows}'`);
+  if (listed.hasPolicy) notes.push('had a bucket policy, which you must set again');
   if (listed.hasCors) notes.push('had CORS rules, which you must set again');
   return { cid, version, notes };
 }

@@ -28,12 +28,17 @@ type Listed = Pick<PublicList['pins'][number], 'announcement'>;
 const announcedCells = ({ announcement }: Listed): string[] =>
   announcement ? [announcement.announced ? 'yes' : `no: ${announcement.why}`] : [];
 
+function policyText(actions: readonly string[] | undefined): string {
+  if (actions === undefined) return '';
+  return actions.includes('ListBucket') ? ' (also on S3, with listings)' : ' (also on S3)';
+}
+
 async function list({ client, print }: Context): Promise<void> {
   const answer = await client.listPublic();
   const { names, pins } = answer;
   const rows = [
     ...names.flatMap(({ name, cid, url, previous, ...one }) => [
-      [`@${name}`, cid, url, ...announcedCells(one)],
+      [`@${name}${policyText(one.s3Actions)}`, cid, url, ...announcedCells(one)],
       ...(previous ? [[`@${name} (previous ${filesUntil(previous)})`, previous.cid, url]] : []),
     ]),
     ...pins.map(({ name, cid, url, ...one }) => [name, cid, url, ...announcedCells(one)]),

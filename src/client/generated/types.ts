@@ -3491,6 +3491,8 @@ export interface PublicList {
       /** Why it is not announced, such as `waiting` */
       why: string | null;
     } | null;
+    /** What its bucket policy allows anybody on the S3 port */
+    s3Actions?: string[];
   }[];
   pins: {
     cid: string;

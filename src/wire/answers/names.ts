@@ -122,7 +122,15 @@ const announcement = z
   .describe('null unless this node has ipfsNetwork.announce');
 export const PublicList = z.object({
   names: z.array(
-    z.object({ name: text, cid: text, domain: text.nullable(), url, previous, announcement }),
+    z.object({
+      name: text,
+      cid: text,
+      domain: text.nullable(),
+      url,
+      previous,
+      announcement,
+      s3Actions: texts.optional().describe('What its bucket policy allows anybody on the S3 port'),
+    }),
   ),
   pins: z.array(z.object({ cid: text, name: text, url, announcement })),
 });
