@@ -34,6 +34,8 @@ export async function serveGateway(
   const { createPublicContent } = await import('../../publish/content.ts');
   const { createTraffic } = await import('../../publish/traffic.ts');
   const { openAccessLog } = await import('../../http/gateway/public/access-log.ts');
+  const { visitorLimitsOf } = await import('../../http/gateway/public/visitor-limits.ts');
+  const limits = visitorLimitsOf(agent, config);
   const traffic = createTraffic(metrics.registry);
   const log = config.accessLog === null ? null : await openAccessLog(config.accessLog, print);
   const paths = gatewayTlsOf(config);
@@ -50,7 +52,15 @@ export async function serveGateway(
       onFailure: (text, error) => print(`gateway: ${text}: ${errorText(error)}`),
     });
   const content = createPublicContent(agent);
-  const server = createPublicServer(content, { ...config, port, certificate, traffic, log, onBug });
+  const server = createPublicServer(content, {
+    ...config,
+    port,
+    certificate,
+    traffic,
+    limits,
+    log,
+    onBug,
+  });
   const scheme = certificate ? 'https' : 'http';
   const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
   print(`the public gateway answers on ${url}`);

@@ -18,7 +18,6 @@ import { otherSites, type Traffic } from '../../../publish/traffic.ts';
 import { sharePathPrefix } from '../../../wire/share.ts';
 import { problemAnswer, problemOf } from '../../server/problem.ts';
 import { createReadGate } from '../../server/read-gate.ts';
-import { createReaders, type ReadBudget } from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
 import { followCertificate, listenHostOf, tlsOptions } from '../../server/tls.ts';
 import { createGateway } from '../gateway.ts';
@@ -27,25 +26,14 @@ import type { AccessLog } from './access-log.ts';
 import { createRouting, routingPrefix } from './routing.ts';
 import { createShares } from './shares.ts';
 import { createSites } from './sites.ts';
-import {
-  type BlockPace,
-  createBlockPace,
-  createTurns,
-  limitConnections,
-  visitorOf,
-} from './visitors.ts';
+import type { VisitorLimits } from './visitor-limits.ts';
+import type { BlockPace } from './visitors.ts';
 import { createVisits } from './visits.ts';
 
 const connectionsMax = 2048;
 const streamsPerConnectionMax = 128;
 const requestMsMax: Ms = 20_000;
 const idleMsMax: Ms = 75_000;
-const budget: ReadBudget = {
-  readersMax: 1024,
-  bytesMax: 320 * 1024 * 1024,
-  largeBytesMax: 256 * 1024 * 1024,
-  clientOf: ({ request }) => visitorOf(request.ip ?? ''),
-};
 
 const methods = 'GET, HEAD, OPTIONS';
 const cors = {
@@ -60,6 +48,7 @@ export interface PublicServerOptions extends Omit<GatewayConfig, 'tls' | 'port' 
   readonly port: number;
   readonly certificate: ServedCertificate | null;
   readonly traffic: Pick<Traffic, 'count'>;
+  readonly limits: VisitorLimits;
   readonly log: AccessLog | null;
   readonly onBug: (error: unknown, request: string) => void;
 }
@@ -83,9 +72,9 @@ export function createPublicServer(
   content: PublicContent,
   options: PublicServerOptions,
 ): PublicServer {
-  const { certificate, proxies, onBug } = options;
-  const pace = createBlockPace();
-  const gateway = createGateway(paced(content.open, pace), createReaders(undefined, budget));
+  const { certificate, proxies, limits, onBug } = options;
+  const { pace } = limits;
+  const gateway = createGateway(paced(content.open, pace), limits.admitReader);
   const openVersion = paced(content.openVersion, pace);
   const sites = createSites({ ...content, openVersion }, gateway, options.domain);
   const shares = createShares(async (secret) => {
@@ -94,7 +83,6 @@ export function createPublicServer(
   }, gateway);
   const visits = createVisits(options.traffic, options.log);
   const routing = createRouting(content, sites.sendRecord);
-  const takeTurn = createTurns(options.requestsPerVisitor);
   const gate = createReadGate();
 
   /** The causes of this node's own failures may name members, and are not shown. */
@@ -128,7 +116,7 @@ export function createPublicServer(
     },
   });
   app.server.maxConnections = connectionsMax;
-  app.server.on('connection', limitConnections(proxies));
+  app.server.on('connection', limits.countConnection);
   // Fastify limits only the sessions of an HTTP/2 server, and not its HTTP/1 connections.
   app.server.on('secureConnection', (socket: Socket & { alpnProtocol: unknown }) => {
     if (socket.alpnProtocol !== 'h2') socket.setTimeout(idleMsMax, () => socket.destroy());
@@ -144,16 +132,7 @@ export function createPublicServer(
       const status = request.url.startsWith(routingPrefix) ? 501 : 405;
       throw new ProblemError('bad-request', 'this gateway is read-only', { status });
     }
-    const ended = new AbortController();
-    const { socket } = request.raw;
-    const end = (): void => {
-      socket.off('close', end);
-      ended.abort(null);
-    };
-    // A pipelined response that waits for its turn is not told when the connection closes.
-    if (request.raw.httpVersionMajor === 1) socket.setMaxListeners(0).once('close', end);
-    reply.raw.once('close', end);
-    takeTurn(request.ip ?? '', ended.signal, () => gate(done));
+    limits.takeTurn({ request, reply }, () => gate(done));
   });
 
   /** Caddy asks this before it obtains a certificate on demand. */

@@ -9,6 +9,7 @@ import {
   createPublicServer,
   type PublicServerOptions,
 } from '../../../../../src/http/gateway/public/server.ts';
+import { visitorLimitsOf } from '../../../../../src/http/gateway/public/visitor-limits.ts';
 import { gatewaySchema } from '../../../../../src/node/config/gateway-schema.ts';
 import { createPublicContent } from '../../../../../src/publish/content.ts';
 import { createTraffic } from '../../../../../src/publish/traffic.ts';
@@ -31,8 +32,10 @@ export function useGateways() {
     const registry = new Registry();
     const traffic = createTraffic(registry);
     const content = createPublicContent(node.agent);
+    const config = gatewaySchema.parse({ host: '127.0.0.1', domain: 'example.org' });
     const gateway = createPublicServer(content, {
-      ...gatewaySchema.parse({ host: '127.0.0.1', domain: 'example.org' }),
+      ...config,
+      limits: visitorLimitsOf(node.agent, { ...config, ...options }),
       port: 0,
       certificate: null,
       traffic,
