@@ -16,8 +16,10 @@ import { fitted } from '../terminal.ts';
 const pageLimit = 1000;
 const lastDefault = 30;
 
-function oneName(text: string): string {
+function oneName(text: string, earlier: string | undefined): string {
   const name = text.replace(/^@/, '');
+  if (earlier !== undefined && earlier !== name)
+    throw new InvalidArgumentError('A token reaches one name or all. Make one for each name.');
   if (isName(name)) return name;
   throw new InvalidArgumentError('It takes a name without a path, such as @photos.');
 }

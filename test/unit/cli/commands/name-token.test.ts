@@ -88,6 +88,12 @@ test('a write token makes its name and edits it, but links nothing from elsewher
   expect((await own('ls', '@new')).out).toBe(listing);
 });
 
+test('a token for two names is refused', async () => {
+  const { cli } = await setUp();
+  const made = await cli('api-token', 'create', '--s3', '--only', '@one', '--only', '@two');
+  expect(made).toMatchObject({ out: '', err: expect.stringContaining('one for each name') });
+});
+
 test('a read token edits nothing', async () => {
   const { cli, cliOf } = await setUp();
   const own = cliOf((await cli('api-token', 'create', '--scope', 'read', '--only', '@app')).out);
