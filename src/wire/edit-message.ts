@@ -1,6 +1,7 @@
 /** The edits of a name and their outcomes, and the request in which release 0.4 passes them on. */
 import { z } from 'zod';
 import { editsMax } from './edit-command.ts';
+import { storedHeadersSchema } from './object-info.ts';
 
 export const editRequest = 'edit';
 export const changesMax = 1000;
@@ -17,6 +18,9 @@ const expectedCid = cid.nullable().optional();
 /** Something must be at the path. Release 0.4 ignores it. */
 const mustExist = z.boolean().optional();
 
+/** An object with this ETag passes in place of `expectedCid`. Release 0.5 ignores it. */
+const orEtag = z.string().max(64).optional();
+
 const flag = z.boolean().optional();
 
 const changeFields = {
@@ -29,10 +33,22 @@ const changeFields = {
 
 const treeChange = z.discriminatedUnion('type', [
   /** `size` is that of all blocks of the content. `isObject`: it follows the rules of S3. */
-  z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist, isObject: flag }),
+  z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist, orEtag, isObject: flag }),
   /** The next two changes are S3's put of a key that ends with a slash, and its delete. */
-  z.object({ type: z.literal('mark-folder'), path, mtime: z.string().max(32), mustBeNew: flag }),
-  z.object({ type: z.literal('delete'), path, isFolder: flag, expectedCid }),
+  z.object({
+    type: z.literal('mark-folder'),
+    path,
+    mtime: z.string().max(32),
+    mustBeNew: flag,
+    /** Release 0.5 ignores this field and the following ones. */
+    headers: storedHeadersSchema.optional(),
+    mustExist,
+    /** An expected CID would also fail for every write below the folder. */
+    expectedHeaders: storedHeadersSchema.optional(),
+    /** `mtime` counts only if the folder has none. */
+    keepsMtime: flag,
+  }),
+  z.object({ type: z.literal('delete'), path, isFolder: flag, expectedCid, orEtag }),
   z.object(changeFields.remove),
   z.object(changeFields.mkdir),
   z.object(changeFields.move),

@@ -49,6 +49,8 @@ const features = {
   s3: { release: '0.5', what: 'an S3 key can be made' },
   // Stop applying the log, and choose the holders of each state anew.
   'name-allocations': { release: '0.6', what: 'the leader places a name' },
+  // Drop the tags, and make the folder again if it was deleted meanwhile.
+  'folder-tags': { release: '0.6', what: 'a folder can be tagged' },
   // Refuse the request as malformed.
   'chain-renewal': { release: '0.6', what: 'a chain store can be renewed' },
 } as const satisfies Record<string, { release: Release; what: string }>;

@@ -22,6 +22,12 @@ export type Checksum = z.infer<typeof checksumSchema>;
 export const storedHeadersSchema = z.record(z.string(), z.string());
 export type StoredHeaders = z.infer<typeof storedHeadersSchema>;
 
+/**
+ * The tags are one of the stored headers, as a URL's query. Release 0.5 never sends it, but keeps
+ * it when it completes an upload or copies an object with its metadata.
+ */
+export const tagsHeader = 'x-amz-tagging';
+
 export const objectInfoSchema = z.object({
   /** Without quotes. */
   etag: z.string().regex(/^[0-9a-f]{32}(-\d{1,5})?$/),

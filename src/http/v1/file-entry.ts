@@ -19,7 +19,8 @@ import {
   type Directory,
   sourceOf,
 } from '../../content/formats/folder-entries.ts';
-import { infoOf, wallMsOf } from '../../content/formats/objects/object-node.ts';
+import { infoOf } from '../../content/formats/objects/info-field.ts';
+import { wallMsOf } from '../../content/formats/objects/object-node.ts';
 import {
   type Entry,
   loadEntry,

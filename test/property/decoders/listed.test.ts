@@ -45,6 +45,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'content/ipns/records.ts': 'verifyRecord',
   'content/formats/dag.ts': 'linksOf',
   'content/formats/ipld-codecs.ts': 'transcodeNode',
+  'content/formats/objects/info-field.ts': 'decodeEntryNode',
   'content/formats/objects/object-node.ts': 'decodeEntryNode',
   'content/formats/usual-links.ts': 'usualShardLinks',
   'content/transfer/tls/frames.ts': 'decodeContentFrames',

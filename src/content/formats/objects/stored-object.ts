@@ -13,9 +13,8 @@ import { sizeOf } from '../file-bytes.ts';
 import { loadEntry } from '../resolve-path.ts';
 import { createFolderBlocks, type Linked } from '../tree-edit/folder-blocks.ts';
 import { findEntry } from '../tree-edit/folders.ts';
+import { folderEtag } from './info-field.ts';
 import { decodeEntryNode, type EntryNode } from './object-node.ts';
-
-const emptyMd5 = hash('md5', '', 'hex');
 
 /** What a listing shows of an object. */
 export interface ListedObject {
@@ -56,7 +55,7 @@ export async function listedOf(
 ): Promise<ListedObject> {
   const { modifiedAtMs } = node;
   if (node.type === 'object') return { key, bytes: node.bytes, modifiedAtMs, etag: node.info.etag };
-  if (node.type === 'folder') return { key, bytes: 0, modifiedAtMs, etag: emptyMd5 };
+  if (node.type === 'folder') return { key, bytes: 0, modifiedAtMs, etag: folderEtag };
   const { cid, size } = link();
   const bytes = cid.code === rawCode && size > 0 ? size : sizeOf(await loadEntry(cid, load));
   return { key, bytes, modifiedAtMs, etag: etagOf(cid) };
@@ -109,6 +108,6 @@ export async function objectAt(
     type: node.type,
     node: cidText(link.cid),
     content: `${isObject ? CID.decode(Buffer.from(node.content, 'latin1')) : link.cid}`,
-    info: isObject ? node.info : null,
+    info: 'info' in node ? node.info : null,
   };
 }

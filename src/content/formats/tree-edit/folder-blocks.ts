@@ -5,12 +5,14 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { firstNotBefore } from '../../../base/binary-search.ts';
 import { AgentError } from '../../../base/error.ts';
+import type { ObjectInfo } from '../../../wire/object-info.ts';
 import { type Attributes, attributeFields, attributesOfEntry } from '../attributes.ts';
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from '../dag-walk.ts';
 import { childrenOf, isSharded, linksIn, sourceOf } from '../folder-entries.ts';
 import { exactName, isAscii } from '../link-names.ts';
+import { encodeInfo, folderInfoOf } from '../objects/info-field.ts';
 import { createPace } from '../pace.ts';
 import { loadEntry, readError } from '../resolve-path.ts';
 import {
@@ -43,15 +45,20 @@ export interface FolderBlock {
   readonly isShard: boolean;
   readonly links: readonly WrittenLink[];
   readonly attributes: Attributes;
+  /** The metadata that S3 gave the folder. Of its shards, only the top one has it. */
+  readonly info?: ObjectInfo | null;
 }
 
 const fanout = 256;
 const murmurCode = 0x22n;
+/** What a decoded link takes in memory. */
+const bytesPerLink = 200;
 
 /** Decoded blocks, which the next edit of a large folder will want again. About 15 MB. */
 const decoded = new LRUCache<WalkKey, FolderBlock>({
   maxSize: 75_000,
-  sizeCalculation: ({ links }) => links.length + 1,
+  sizeCalculation: ({ links, info }) =>
+    links.length + 1 + (info ? Math.ceil(JSON.stringify(info).length / bytesPerLink) : 0),
 });
 const idleMs = 10_000;
 let idle: NodeJS.Timeout | undefined;
@@ -70,6 +77,7 @@ export interface FolderBlocks {
   /** null for a file. A folder that is sharded in another way is read whole, as a flat one. */
   read(cid: CID): Promise<FolderBlock | null>;
   write(block: FolderBlock): Promise<Linked>;
+  readonly load: BlockLoader;
   /** The encoded blocks that `write` has made. */
   readonly written: ReadonlyMap<WalkKey, Uint8Array>;
 }
@@ -85,19 +93,23 @@ function bucketBits(links: readonly WrittenLink[]): Uint8Array {
   return bits.subarray(bits.findIndex((byte) => byte !== 0));
 }
 
-function dataOf({ isShard, links, attributes }: FolderBlock): Uint8Array {
+function dataOf({ isShard, links, attributes, info }: FolderBlock): Uint8Array {
   const shard = {
     type: 'hamt-sharded-directory',
     fanout: BigInt(fanout),
     hashType: murmurCode,
   } as const;
   const node = new UnixFS(isShard ? { ...shard, data: bucketBits(links) } : { type: 'directory' });
-  return Buffer.concat([node.marshal(), attributeFields(attributes)]);
+  return Buffer.concat([
+    node.marshal(),
+    attributeFields(attributes),
+    ...(info ? encodeInfo(info) : []),
+  ]);
 }
 
 /** The size of a flat folder without entries. */
-export const emptyBytes = (attributes: Attributes): number =>
-  fieldBytes(dataOf({ isShard: false, links: [], attributes }).length);
+export const emptyBytes = (folder: FolderBlock): number =>
+  fieldBytes(dataOf({ ...folder, isShard: false }).length);
 
 async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> {
   const block = await load(cid);
@@ -117,7 +129,7 @@ async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> 
     throw new AgentError('bad-request', `the folder ${cid} can't be edited: it ${why}`);
   }
   const links = children.map(({ name, cid, bytes = 0 }) => linkTo(name, { cid, size: bytes }));
-  return { isShard, links, attributes };
+  return { isShard, links, attributes, info: folderInfoOf(entry.node.Data) };
 }
 
 export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
@@ -136,6 +148,7 @@ export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
 
   return {
     written,
+    load,
     read: async (cid) => {
       if (cid.code !== dagPbCode) return null;
       const key = walkKey(cid);

@@ -199,22 +199,23 @@ async function hashed(
 /** Writes the folder with these replacements. It becomes sharded or flat as its size demands. */
 export async function replaceEntries(
   blocks: FolderBlocks,
-  { isShard, links, attributes }: FolderBlock,
+  folder: FolderBlock,
   replacements: Replacements,
 ): Promise<Linked> {
-  const roomBytes = flatBytesMax - emptyBytes(attributes);
+  const { isShard, links } = folder;
+  const roomBytes = flatBytesMax - emptyBytes(folder);
   const added = [...replacements].map(([name, to]) => [name, to && linkTo(name, to)] as const);
   if (isShard) {
     const top = await replaceInShard(blocks, links, await hashed(added), 0);
     const fits = (await flatBytesOf(blocks, top, roomBytes)) <= roomBytes;
     const flat = fits ? await entriesUpTo(blocks, top, roomBytes) : null;
-    return blocks.write({ isShard: flat === null, links: flat ?? top, attributes });
+    return blocks.write({ ...folder, isShard: flat === null, links: flat ?? top });
   }
   const entries = links.filter(({ name }) => !replacements.has(name));
   for (const [, link] of added) if (link !== null) entries.push(link);
   if (entries.reduce((sum, link) => sum + linkBytes(link), 0) <= roomBytes)
-    return blocks.write({ isShard: false, links: entries, attributes });
+    return blocks.write({ ...folder, isShard: false, links: entries });
   const all = await hashed([...firstOfEach(entries)]);
   const top = await replaceInShard(blocks, [], all, 0);
-  return blocks.write({ isShard: true, links: top, attributes });
+  return blocks.write({ ...folder, isShard: true, links: top });
 }

@@ -10,7 +10,7 @@ import {
 } from '../../../../../src/content/formats/objects/object-node.ts';
 import { loadEntry } from '../../../../../src/content/formats/resolve-path.ts';
 import { importUnixfs } from '../../../../../src/content/formats/unixfs-import.ts';
-import { leaf } from './bucket-tree.ts';
+import { createBucketTree, leaf } from './bucket-tree.ts';
 
 const info = { etag: '0'.repeat(32), headers: { 'x-amz-meta-a': 'b' } };
 
@@ -27,6 +27,23 @@ test('the encoding of an object is fixed', () => {
   const { block } = encodeObjectNode(leaf, { bytes: 1, modifiedAtMs: 1500, info });
   const data = `080218012001 42070801150065cd1d c23e4a${Buffer.from(JSON.stringify(info)).toString('hex')}`;
   expect(Buffer.from(block).toString('hex').endsWith(data.replaceAll(' ', ''))).toBe(true);
+});
+
+test('a folder keeps its metadata as it becomes sharded and flat again', async () => {
+  const { change, put, remove, find, list } = createBucketTree();
+  const { headers } = info;
+  const mark = { type: 'mark-folder', path: 'd', mtime: '1', headers } as const;
+  const empty = await change(mark);
+  // Their links take more than a flat folder's 256 KiB.
+  const keys = Array.from({ length: 1000 }, (_, n) => `d/${n}`.padEnd(250, 'x'));
+  await change(...keys.map(put));
+  const sharded = await change(put('d/more'));
+  expect((await find('d/'))?.info?.headers).toEqual(headers);
+  expect((await list({ limit: 2000 })).objects).toHaveLength(1002);
+  expect(await change({ ...mark, mtime: '2', keepsMtime: true, expectedHeaders: headers })).toBe(
+    sharded,
+  );
+  expect(await change(...keys.map(remove), remove('d/more'))).toBe(empty);
 });
 
 test('a node whose extra field is not valid is a plain file', () => {
