@@ -4,7 +4,7 @@ import { ProblemError } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { isName } from '../content/formats/name-reference.ts';
 import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
-import type { Rights } from '../node/access/api.ts';
+import { checkScope, type Rights } from '../node/access/api.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import { conditionFails, noBucket, writeMs } from './rules.ts';
@@ -20,14 +20,23 @@ export interface ObjectName {
   readonly key: string;
 }
 
+function checkReach({ only }: Rights, bucket: string): void {
+  if (only === null || only === bucket) return;
+  throw new S3Error('AccessDenied', `this key reaches only the bucket ${only}`);
+}
+
+export function checkWriter(caller: Rights, bucket: string): void {
+  checkReach(caller, bucket);
+  checkScope(caller, 'write');
+}
+
 /** Throws `NoSuchBucket`. */
 export async function bucketOf(
   { latest }: Pick<BucketDeps, 'latest'>,
   caller: Rights,
   name: string,
 ): Promise<NameRecord> {
-  if (caller.only !== null && caller.only !== name)
-    throw new S3Error('AccessDenied', `this key reaches only the bucket ${caller.only}`);
+  checkReach(caller, name);
   const record = isName(name) ? await latest(name) : null;
   if (record === null) throw noBucket(name);
   return record;

@@ -1,20 +1,20 @@
 /** Reads, lists, writes and deletes the objects of a bucket. Each write is an edit of its name. */
-import type { CidText } from '../base/brand.ts';
+import type { CidText, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { FoundObject } from '../content/api.ts';
-import { mtimeOfMs } from '../content/formats/attributes.ts';
-import { parseCid } from '../content/formats/cid-text.ts';
+import { type Attributes, attributesOfEntry, mtimeOfMs } from '../content/formats/attributes.ts';
+import { parseCid, rawCode } from '../content/formats/cid-text.ts';
 import type { ObjectPage, ObjectQuery } from '../content/formats/objects/list-objects.ts';
 import type { EntryNode } from '../content/formats/objects/object-node.ts';
-import { entryNodeOf } from '../content/formats/objects/stored-object.ts';
+import { entryNodeOf, type StoredObject } from '../content/formats/objects/stored-object.ts';
+import { loadEntry } from '../content/formats/resolve-path.ts';
 import { type EditContent, smallBytesMax } from '../names/edit-content.ts';
 import type { FileChange } from '../names/edits.ts';
 import { checkRoom } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
 import { blockLoader } from '../pins/references.ts';
-import { checkEditor } from '../pins/rights.ts';
-import type { ObjectInfo } from '../wire/object-info.ts';
-import { type BucketDeps, bucketOf, editBucket, type ObjectName } from './access.ts';
+import { type ObjectInfo, type StoredHeaders, tagsHeader } from '../wire/object-info.ts';
+import { type BucketDeps, bucketOf, checkWriter, editBucket, type ObjectName } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { checkNewKey, conditionFails, keyFault, noKey, pathOfKey } from './rules.ts';
 
@@ -75,6 +75,8 @@ export interface WriteConditions {
   /** The ETags of which the object must have one; `*` stands for any. */
   readonly ifMatch?: readonly string[] | undefined;
   readonly mustBeNew?: boolean | undefined;
+  /** The object whose metadata the write changes. No other write may have come since. */
+  readonly unchanged?: StoredObject | undefined;
 }
 
 /**
@@ -85,34 +87,52 @@ export async function expectedOf(
   context: BucketDeps,
   caller: Rights,
   name: ObjectName,
-  { ifMatch, mustBeNew }: WriteConditions,
-): Promise<{ expectedCid?: CidText | null; mustExist?: true }> {
-  if (ifMatch === undefined && !mustBeNew) return {};
+  { ifMatch, mustBeNew, unchanged }: WriteConditions,
+): Promise<{ expectedCid?: CidText | null; orEtag?: string; mustExist?: true }> {
+  const same = unchanged && { expectedCid: unchanged.node };
+  if (ifMatch === undefined && !mustBeNew) return same ?? {};
   const old = (await findObject(context, caller, name))?.object;
   if (mustBeNew && old !== undefined) throw conditionFails(`${name.key} exists already`);
   if (ifMatch === undefined) return { expectedCid: null };
   if (old === undefined) throw noKey(name.key);
-  if (ifMatch.includes('*')) return { mustExist: true };
-  if (ifMatch.includes(old.etag)) return { expectedCid: old.node };
+  if (ifMatch.includes('*')) return same ?? { mustExist: true };
+  if (ifMatch.includes(old.etag)) return same ?? { expectedCid: old.node, orEtag: old.etag };
   throw conditionFails(`${name.key} has the ETag "${old.etag}"`);
 }
 
-export interface ObjectPut extends ObjectName {
+interface Put extends ObjectName {
+  readonly conditions: WriteConditions;
+  /** The date of the `unchanged` object, if it stays. Its mode then stays too. */
+  readonly keptAtMs?: Ms;
+}
+
+export interface FolderPut extends Put {
+  readonly headers: StoredHeaders;
+}
+
+export interface ObjectPut extends Put {
   readonly content: EditContent;
   readonly bytes: number;
   /** Is called once the content has arrived. */
   readonly describe: () => ObjectInfo | Promise<ObjectInfo>;
-  readonly conditions: WriteConditions;
   readonly signal: AbortSignal;
+}
+
+async function attributesOf(deps: S3Deps, object: StoredObject): Promise<Attributes> {
+  const node = parseCid(object.node, 'cid');
+  if (node.code === rawCode) return {};
+  const found = attributesOfEntry(await loadEntry(node, blockLoader(deps, node))) ?? {};
+  // An object's node can't have a time that S3 does not show, such as one before 1970.
+  return object.modifiedAtMs === null ? { mode: found.mode } : found;
 }
 
 /** Resolves with the object's mtime once the edit has committed. */
 export async function putObject(
   context: BucketDeps,
   caller: Rights,
-  { bucket, key, content, bytes, conditions, signal, ...put }: ObjectPut,
+  { bucket, key, content, bytes, conditions, signal, keptAtMs, ...put }: ObjectPut,
 ): Promise<number> {
-  checkEditor(caller, bucket, false);
+  checkWriter(caller, bucket);
   checkNewKey(key);
   const expected = await expectedOf(context, caller, { bucket, key }, conditions);
   if (bytes > smallBytesMax)
@@ -120,10 +140,12 @@ export async function putObject(
       const old = await findObject(context, caller, { bucket, key });
       return bytes - (old?.object.bytes ?? 0);
     });
+  const kept = keptAtMs === undefined ? undefined : conditions.unchanged;
+  const attributes = kept && (await attributesOf(context.deps, kept));
   let modifiedAtMs = 0;
   async function describe() {
-    modifiedAtMs = Date.now();
-    return { bytes, modifiedAtMs, info: await put.describe() };
+    modifiedAtMs = keptAtMs ?? Date.now();
+    return { bytes, modifiedAtMs, attributes, info: await put.describe() };
   }
   const change = { type: 'put', path: key, content, describe, ...expected } as const;
   await editBucket(context, caller, { name: bucket, signal }, [change]);
@@ -134,17 +156,27 @@ export async function putObject(
 export async function putFolder(
   context: BucketDeps,
   caller: Rights,
-  name: ObjectName,
-  conditions: WriteConditions,
+  { headers, conditions, keptAtMs, ...name }: FolderPut,
 ): Promise<number> {
-  checkEditor(caller, name.bucket, false);
+  checkWriter(caller, name.bucket);
   checkNewKey(name.key);
   await expectedOf(context, caller, name, conditions);
-  const wallMs = Date.now();
-  const { path } = pathOfKey(name.key);
-  await editBucket(context, caller, { name: name.bucket }, [
-    { type: 'mark-folder', path, mtime: mtimeOfMs(wallMs), mustBeNew: conditions.mustBeNew },
-  ]);
+  const keepsMtime = keptAtMs !== undefined;
+  // Other metadata is accepted beside release 0.5, which drops it: a refusal would break s3fs.
+  if (keepsMtime || tagsHeader in headers) await context.deps.features.require('folder-tags');
+  const wallMs = keptAtMs ?? Date.now();
+  const { ifMatch, mustBeNew = false, unchanged } = conditions;
+  const change: FileChange = {
+    type: 'mark-folder',
+    path: pathOfKey(name.key).path,
+    mtime: mtimeOfMs(wallMs),
+    keepsMtime,
+    headers,
+    mustBeNew,
+    mustExist: ifMatch !== undefined || unchanged !== undefined,
+    ...(unchanged && { expectedHeaders: unchanged.info?.headers ?? {} }),
+  };
+  await editBucket(context, caller, { name: name.bucket }, [change]);
   return wallMs;
 }
 
@@ -155,7 +187,7 @@ export async function deleteObjects(
   bucket: string,
   keys: readonly string[],
 ): Promise<void> {
-  checkEditor(caller, bucket, false);
+  checkWriter(caller, bucket);
   let characters = 0;
   const groups = Map.groupBy(
     keys.filter((key) => keyFault(key) === null),
@@ -177,10 +209,10 @@ export async function deleteObject(
   name: ObjectName,
   conditions: WriteConditions,
 ): Promise<void> {
-  checkEditor(caller, name.bucket, false);
-  const { expectedCid } = await expectedOf(context, caller, name, conditions);
+  checkWriter(caller, name.bucket);
+  const { expectedCid, orEtag } = await expectedOf(context, caller, name, conditions);
   if (expectedCid === undefined) return deleteObjects(context, caller, name.bucket, [name.key]);
   await editBucket(context, caller, { name: name.bucket }, [
-    { type: 'delete', ...pathOfKey(name.key), expectedCid },
+    { type: 'delete', ...pathOfKey(name.key), expectedCid, ...(orEtag && { orEtag }) },
   ]);
 }

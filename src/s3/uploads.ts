@@ -31,11 +31,10 @@ import { proposerOf } from '../pins/changes.ts';
 import { waitForHolders } from '../pins/holder-wait.ts';
 import { blockLoader } from '../pins/references.ts';
 import { rowPages } from '../pins/requests/rows.ts';
-import { checkEditor } from '../pins/rights.ts';
 import type { Checksum, ObjectInfo } from '../wire/object-info.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
 import type { Row, RowKind } from '../wire/row.ts';
-import { type BucketDeps, bucketOf, editBucket, type ObjectName } from './access.ts';
+import { type BucketDeps, bucketOf, checkWriter, editBucket, type ObjectName } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import { expectedOf, findObject, type WriteConditions } from './objects.ts';
@@ -101,7 +100,7 @@ export async function beginUpload(
   row: UploadRow,
 ): Promise<string> {
   const { deps } = context;
-  checkEditor(caller, bucket, false);
+  checkWriter(caller, bucket);
   checkNewKey(row.key);
   if (row.key.endsWith('/'))
     throw new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
@@ -156,7 +155,7 @@ export async function putPart(
   { number, bytes, open, signal, ...name }: PartPut,
 ): Promise<PartRow> {
   const { deps } = context;
-  checkEditor(caller, name.bucket, false);
+  checkWriter(caller, name.bucket);
   const { record, upload } = await existingUpload(context, caller, name);
   const rowId = partRowId(name, number);
   const readOld = async () =>
@@ -194,7 +193,7 @@ export async function abortUpload(
   caller: Rights,
   name: UploadName,
 ): Promise<void> {
-  checkEditor(caller, name.bucket, false);
+  checkWriter(caller, name.bucket);
   await existingUpload(context, caller, name);
   await endUpload(context.deps, name);
 }
@@ -220,7 +219,7 @@ export async function completeUpload(
 ): Promise<ObjectInfo> {
   const { deps } = context;
   const { bucket, key, id } = name;
-  checkEditor(caller, bucket, false);
+  checkWriter(caller, bucket);
   const etag = etagOfParts(listed);
 
   async function madeBefore(): Promise<ObjectInfo | null> {

@@ -24,7 +24,7 @@ import {
   type Recording,
   send,
 } from './recorded-agent.ts';
-import { createBucketClient, type RecordedBuckets } from './recorded-buckets.ts';
+import { createBucketClient, type RecordedBuckets, type S3Read } from './recorded-buckets.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
@@ -80,13 +80,20 @@ async function expectSameAnswers(cluster: DaemonCluster, exchanges: readonly Exc
   }
 }
 
+/** Release 0.5 listed objects with milliseconds, which their `Last-Modified` does not have. */
+function withWholeSeconds(read: S3Read): S3Read {
+  const LastModified = read.elements?.LastModified?.map((time) => time.replace(/\d+Z$/, '000Z'));
+  if (LastModified === undefined || read.request.includes('uploadId')) return read;
+  return { ...read, elements: { ...read.elements, LastModified } };
+}
+
 /** Reads everything with the recorded keys, completes the open upload, and writes an object. */
 async function expectBucketsWork(url: string, buckets: RecordedBuckets, clockOffsetMs: number) {
   const s3 = createBucketClient(url, buckets.keys, clockOffsetMs);
   for (const read of buckets.reads)
     await expect
       .poll(() => s3.read(read.key, read.request), { timeout: 60_000 })
-      .toMatchObject(read);
+      .toMatchObject(withWholeSeconds(read));
 
   const { path, id, headers, lastPart } = buckets.openUpload;
   const parts = [Buffer.alloc(5 * 2 ** 20, 'wool'), Buffer.from(lastPart)];

@@ -1,9 +1,14 @@
 /** The recorded node of an S3 object, the key and the rows are read. */
 import { join } from 'node:path';
+import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { queries } from '../../src/catalog/queries.ts';
 import { uploadRowId, uploadRows } from '../../src/catalog/upload-rows.ts';
+import { parseCid } from '../../src/content/formats/cid-text.ts';
 import { decodeEntryNode } from '../../src/content/formats/objects/object-node.ts';
+import { objectAt } from '../../src/content/formats/objects/stored-object.ts';
+import { createFolderBlocks } from '../../src/content/formats/tree-edit/folder-blocks.ts';
+import { tagsOf } from '../../src/s3/http/tagging.ts';
 import { corsRows } from '../../src/wire/cors-rules.ts';
 import { idInAccessKey } from '../../src/wire/s3-key.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
@@ -25,4 +30,15 @@ test('s3-1', async () => {
   expect(queries['uploads.partBytes'](bench.db, { name: 'home' })).toBe(7);
   const cors = queries['index.get'](bench.db, corsRows.at('home'));
   expect(corsRows.read(cors)?.value.rules).toMatchObject([{ origins: ['*'], maxAgeSeconds: 60 }]);
+});
+
+test.each(['flat/', 'flat/a', 'sharded/', 'sharded/a'])('s3-metadata-1: %s', async (key) => {
+  const file = join(import.meta.dirname, '../fixtures/formats/s3-metadata-1/tree.json');
+  const { root, info, blocks } = Object(readJson(file));
+  const load = async (cid: CID) => Buffer.from(blocks[`${cid}`], 'base64');
+  const object = (await objectAt(parseCid(root, 'root'), key, load)) ?? expect.unreachable();
+  expect(object).toMatchObject({ modifiedAtMs: 1500, info });
+  expect(tagsOf(object)).toBe('a=&b=%C3%BC');
+  const edited = await createFolderBlocks(load).read(parseCid(object.node, 'node'));
+  expect(edited?.info).toEqual(key.endsWith('/') ? info : undefined);
 });

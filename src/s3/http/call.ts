@@ -42,9 +42,11 @@ export const quoted = (etag: string): string => `"${etag}"`;
 
 /**
  * A file without an mtime gets a time in the year 2000 that follows from its ETag. So the time
- * changes with the content, and tools that compare only size and time notice that.
+ * changes with the content, and tools that compare only size and time notice that. Listings
+ * have whole seconds like `Last-Modified`, because tools compare the two.
  */
-export function dateOf({ modifiedAtMs, etag }: ListedObject): Date {
+export function dateOf({ modifiedAtMs, etag }: Pick<ListedObject, 'modifiedAtMs' | 'etag'>): Date {
+  if (modifiedAtMs !== null) return new Date(modifiedAtMs - (modifiedAtMs % 1000));
   const seconds = Number.parseInt(etag.slice(0, 6), 16);
-  return new Date(modifiedAtMs ?? Date.UTC(2000, 0, 1, 0, 0, seconds));
+  return new Date(Date.UTC(2000, 0, 1, 0, 0, seconds));
 }

@@ -4,6 +4,7 @@ import type { StoredObject } from '../../content/formats/objects/stored-object.t
 import { S3Error } from '../error.ts';
 import type { WriteConditions } from '../objects.ts';
 import { conditionFails } from '../rules.ts';
+import { dateOf } from './call.ts';
 import { numberIn, type S3Request } from './request.ts';
 
 /** Clients send ETags with and without quotes. */
@@ -44,15 +45,19 @@ export function writeConditionsOf({ headers }: S3Request): WriteConditions {
   };
 }
 
+export const isFailedCondition = (thrown: unknown): boolean =>
+  thrown instanceof S3Error && thrown.s3Code === 'PreconditionFailed';
+
 const sizeRunsOf = ({ info, bytes }: StoredObject) => info?.parts ?? [[bytes, 1] as const];
 
 export const partCountOf = (object: StoredObject): number =>
   sizeRunsOf(object).reduce((sum, [, count]) => sum + count, 0);
 
 function spanOfPart(object: StoredObject, number: number): Span {
+  if (number === 0) throw new S3Error('InvalidArgument', 'partNumber begins at 1');
   let offset = 0;
   let before = number - 1;
-  for (const [length, count] of before < 0 ? [] : sizeRunsOf(object)) {
+  for (const [length, count] of sizeRunsOf(object)) {
     offset += length * Math.min(before, count);
     if (before < count && offset + length <= object.bytes) return { offset, length };
     before -= count;
@@ -70,7 +75,10 @@ export function spanIn(request: S3Request, object: StoredObject): Span | null {
   const [, from, to, last] =
     /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i.exec(headers.get('range') ?? '') ?? [];
   const ifRange = headers.get('if-range');
-  const isCurrent = ifRange === undefined || etagsIn(ifRange).includes(object.etag);
+  const isCurrent =
+    ifRange === undefined ||
+    etagsIn(ifRange).includes(object.etag) ||
+    Date.parse(ifRange) === dateOf(object).getTime();
   if ((from ?? last) === undefined || !isCurrent || (to && Number(to) < Number(from))) return null;
   const { bytes } = object;
   const offset = from === undefined ? Math.max(0, bytes - Number(last)) : Number(from);

@@ -23,8 +23,8 @@ import { storedHeadersOf } from './object-headers.ts';
 import { copySourceOf } from './object-reads.ts';
 import { lengthOfBody } from './object-writes.ts';
 import { digesting } from './payload.ts';
-import { numberIn } from './request.ts';
-import { escapedPath } from './signature.ts';
+import { numberIn, objectUrlOf } from './request.ts';
+import { tagsIn, withTags } from './tagging.ts';
 import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
 
 const listedMax = 1000;
@@ -57,7 +57,7 @@ export const createUpload: Handler = async (call) => {
   const checksum = checksumKindOf(call);
   const id = await buckets.beginUpload(caller, bucket, {
     key,
-    headers: storedHeadersOf(call),
+    headers: withTags(storedHeadersOf(call), tagsIn(call)),
     checksum,
   });
   const fields = { Bucket: bucket, Key: key, UploadId: id };
@@ -85,10 +85,12 @@ function copiedSpanOf({ headers }: Call, bytes: number): Span {
   const range = headers.get('x-amz-copy-source-range');
   if (range === undefined) return { offset: 0, length: bytes };
   const [, first, last] = (/^bytes=(\d+)-(\d+)$/.exec(range) ?? []).map(Number);
-  if (first !== undefined && last !== undefined && first <= last && last < bytes)
-    return { offset: first, length: last - first + 1 };
+  const isValid = first !== undefined && last !== undefined && first <= last;
+  if (isValid && last < bytes) return { offset: first, length: last - first + 1 };
+  // These are the codes of AWS. Ceph has InvalidRange for a range that is too long.
+  const code = isValid && first >= bytes ? 'InvalidRequest' : 'InvalidArgument';
   const takes = `bytes=FIRST-LAST within the ${bytes} bytes of the source`;
-  throw new S3Error('InvalidArgument', `x-amz-copy-source-range takes ${takes}`);
+  throw new S3Error(code, `x-amz-copy-source-range takes ${takes}`);
 }
 
 export const copyPart: Handler = async (call) => {
@@ -164,7 +166,7 @@ export const completeUpload: Handler = async (call) => {
     signal,
   });
   return xmlAnswer('CompleteMultipartUploadResult', {
-    Location: escapedPath(`/${bucket}/${key}`),
+    Location: objectUrlOf(call),
     Bucket: bucket,
     Key: key,
     ETag: quoted(etag),

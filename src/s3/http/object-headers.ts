@@ -4,7 +4,11 @@ import { S3Error } from '../error.ts';
 import { asHeaderValue, type S3Request } from './request.ts';
 
 const metaPrefix = 'x-amz-meta-';
-export const cidHeader = `${metaPrefix}cid`;
+export const cidHeader = 'x-bellwether-cid';
+/** It has the CID too, unless the user has stored a value of that name. */
+export const cidMetaHeader = `${metaPrefix}cid`;
+/** A CID as this port sends it: of version 1, raw or dag-pb, and in base32. */
+const sentCid = /^baf[ky](?:[a-z2-7]{36,}|[aq]a[a-z2-7]{2,})$/;
 const metaBytesMax = 2048;
 const storedBytesMax = 8192;
 const standardNames = [
@@ -28,8 +32,8 @@ const bytesOfAll = (headers: readonly (readonly [string, string])[]): number =>
 
 export function storedHeadersOf({ headers }: S3Request): StoredHeaders {
   const given = new Map(headers);
-  // A client that copies metadata sends the CID back. It always follows from the bytes.
-  given.delete(cidHeader);
+  // A client that copies metadata sends the CID back, also with other bytes or to another key.
+  if (sentCid.test(headers.get(cidMetaHeader) ?? '')) given.delete(cidMetaHeader);
   const codings = headers.get('content-encoding')?.split(',') ?? [];
   const kept = codings.filter((coding) => coding.trim() !== 'aws-chunked');
   given.set('content-encoding', kept.join(',').trim());
@@ -66,14 +70,12 @@ export function sentHeadersOf(stored: StoredHeaders, { query }: S3Request): Reco
 const unserved: readonly (readonly [name: RegExp, what: string, harmless?: RegExp])[] = [
   [/^x-amz-(copy-source-)?server-side-encryption/, 'encryption on the server'],
   [/^x-amz-(bucket-)?object-lock-/, 'object locks', /^(false|off)$/i],
-  [/^x-amz-(acl$|grant-)/, 'ACLs', /^(private|bucket-owner-(read|full-control))$/],
-  [/^x-amz-tagging$/, 'tags'],
   [/^x-amz-website-redirect-location$/, 'redirects'],
   [/^(x-amz-write-offset-bytes|content-range)$/, 'writes to a part of an object'],
   [/^x-amz-if-match-/, 'conditions on sizes and times'],
 ];
 
-/** A client must not believe that its object is encrypted, locked or public. */
+/** A client must not believe that its object is encrypted or locked. */
 export function refuseUnserved({ headers }: S3Request): void {
   for (const [name, value] of headers) {
     const [, what, harmless] = unserved.find(([pattern]) => pattern.test(name)) ?? [];

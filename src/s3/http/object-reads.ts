@@ -1,16 +1,16 @@
-/** GetObject, HeadObject and GetObjectTagging, and the source of a copy. */
+/** GetObject and HeadObject, and the source of a copy. */
 import type { FoundObject } from '../../content/api.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import { mediaTypeOf } from '../../http/gateway/file-type.ts';
-import type { StoredHeaders } from '../../wire/object-info.ts';
+import { type StoredHeaders, tagsHeader } from '../../wire/object-info.ts';
 import type { ObjectName } from '../access.ts';
 import { S3Error } from '../error.ts';
 import { conditionFails, noKey } from '../rules.ts';
-import { type Call, dateOf, type Handler, quoted, xmlAnswer } from './call.ts';
+import { type Call, dateOf, type Handler, quoted } from './call.ts';
 import { checksumHeaders } from './checksums.ts';
 import { isUnchanged, partCountOf, spanIn } from './conditions.ts';
-import { cidHeader, sentHeadersOf } from './object-headers.ts';
+import { cidHeader, cidMetaHeader, sentHeadersOf } from './object-headers.ts';
 import { unescapedText } from './request.ts';
 
 /** A bucket has no versioning, so the only version of an object is `null`. */
@@ -19,7 +19,11 @@ export function checkVersionId(versionId: string | null | undefined): void {
   throw new S3Error('NoSuchVersion', "objects have no versions; see 'bellwether name history'");
 }
 
-async function existing(call: Call, name: ObjectName, wantsBytes = false): Promise<FoundObject> {
+export async function existingObject(
+  call: Call,
+  name: ObjectName,
+  wantsBytes = false,
+): Promise<FoundObject> {
   const found = await call.buckets.findObject(call.caller, name, wantsBytes);
   if (found === null) throw noKey(name.key);
   return found;
@@ -27,8 +31,9 @@ async function existing(call: Call, name: ObjectName, wantsBytes = false): Promi
 
 /** Files that came another way have the type of their extension. */
 export function storedHeadersIn({ info, type, key }: StoredObject): StoredHeaders {
+  if (type === 'folder') return { 'content-type': 'application/x-directory', ...info?.headers };
   if (info !== null) return { 'content-type': 'binary/octet-stream', ...info.headers };
-  return { 'content-type': type === 'folder' ? 'application/x-directory' : mediaTypeOf(key) };
+  return { 'content-type': mediaTypeOf(key) };
 }
 
 /** A stored page must not run as a page of this host. Browsers show no PDF in a sandbox. */
@@ -43,7 +48,7 @@ const asVersion1 = (cid: string): string =>
 export const getObject: Handler = async (call) => {
   const { bucket, key, method, query } = call;
   checkVersionId(query.get('versionId'));
-  const { object, bytes } = await existing(call, { bucket, key }, method === 'GET');
+  const { object, bytes } = await existingObject(call, { bucket, key }, method === 'GET');
   const own = sentHeadersOf(storedHeadersIn(object), call);
   const validators = {
     etag: quoted(object.etag),
@@ -58,6 +63,8 @@ export const getObject: Handler = async (call) => {
   const isPart = span !== null && length > 0;
   const wantsChecksum = call.headers.get('x-amz-checksum-mode') === 'ENABLED' && span === null;
   const hasParts = query.has('partNumber') && object.info?.parts !== undefined;
+  const tags = object.info?.headers[tagsHeader];
+  const cid = asVersion1(object.content);
   const headers = {
     ...own,
     ...validators,
@@ -65,7 +72,9 @@ export const getObject: Handler = async (call) => {
     ...(wantsChecksum && checksumHeaders(object.info?.checksum)),
     ...(hasParts && { 'x-amz-mp-parts-count': `${partCountOf(object)}` }),
     ...(isPart && { 'content-range': `bytes ${offset}-${offset + length - 1}/${object.bytes}` }),
-    [cidHeader]: asVersion1(object.content),
+    ...(tags && { 'x-amz-tagging-count': `${new URLSearchParams(tags).size}` }),
+    [cidHeader]: cid,
+    [cidMetaHeader]: own[cidMetaHeader] ?? cid,
     'accept-ranges': 'bytes',
     'content-length': `${length}`,
   };
@@ -74,12 +83,6 @@ export const getObject: Handler = async (call) => {
   if (length === 0) return { status, headers, body: new Uint8Array() };
   const body = bytes?.subarray(offset, offset + length);
   return { status, headers, body: body ?? call.read(object.content, { offset, length }) };
-};
-
-/** The AWS CLI asks for the tags before it copies a large object. No object has any. */
-export const getObjectTagging: Handler = async (call) => {
-  await existing(call, { bucket: call.bucket, key: call.key });
-  return xmlAnswer('Tagging', { TagSet: '' });
 };
 
 export interface CopySource {
@@ -99,7 +102,7 @@ export async function copySourceOf(call: Call): Promise<CopySource> {
       'AccessDenied',
       `the bucket ${call.bucket} is public, so the copy would be too; use 'bellwether cp --yes'`,
     );
-  const { object } = await existing(call, { bucket, key });
+  const { object } = await existingObject(call, { bucket, key });
   if (isUnchanged(call, object, 'x-amz-copy-source-'))
     throw conditionFails(`${key} has not changed`);
   return { bucket, object };

@@ -1,18 +1,18 @@
 /** PutObject, CopyObject, DeleteObject and DeleteObjects. */
-import { hash } from 'node:crypto';
+import { folderEtag } from '../../content/formats/objects/info-field.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import type { Checksum } from '../../wire/object-info.ts';
 import { S3Error } from '../error.ts';
 import { checkBodyBytes } from '../rules.ts';
-import { type Call, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
+import { type Call, dateOf, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
 import { algorithmOf, checksumHeaders, checksumXml } from './checksums.ts';
-import { writeConditionsOf } from './conditions.ts';
+import { isFailedCondition, writeConditionsOf } from './conditions.ts';
 import { storedHeadersOf } from './object-headers.ts';
 import { checkVersionId, copySourceOf, storedHeadersIn } from './object-reads.ts';
 import { digesting, type Payload } from './payload.ts';
+import { tagsIn, tagsOf, withTags } from './tagging.ts';
 import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
 
-const emptyEtag = hash('md5', '', 'hex');
 const deletedMax = 1000;
 const deleteXmlBytesMax = 4 * 1024 * 1024;
 
@@ -30,14 +30,14 @@ function checkFolderBytes(bytes: number): void {
 export const putObject: Handler = async (call) => {
   const { buckets, caller, bucket, key, payload, signal } = call;
   const bytes = lengthOfBody(payload);
-  const headers = storedHeadersOf(call);
+  const headers = withTags(storedHeadersOf(call), tagsIn(call));
   const conditions = writeConditionsOf(call);
   const body = payload.open();
   if (key.endsWith('/')) {
     checkFolderBytes(bytes);
     await Array.fromAsync(body.content);
-    await buckets.putFolder(caller, { bucket, key }, conditions);
-    return { headers: { etag: quoted(emptyEtag) } };
+    await buckets.putFolder(caller, { bucket, key, headers, conditions });
+    return { headers: { etag: quoted(folderEtag) } };
   }
   function describe() {
     const { etag, checksum } = body.describe();
@@ -63,56 +63,54 @@ async function checksumOfCopy(call: Call, source: StoredObject): Promise<Checksu
   return body.describe().checksum ?? undefined;
 }
 
-function replacesMetadata({ headers }: Call): boolean {
-  const directive = headers.get('x-amz-metadata-directive') ?? 'COPY';
+function replaces({ headers }: Call, what: 'metadata' | 'tagging'): boolean {
+  const name = `x-amz-${what}-directive`;
+  const directive = headers.get(name) ?? 'COPY';
   if (directive === 'COPY' || directive === 'REPLACE') return directive === 'REPLACE';
-  throw new S3Error('InvalidArgument', 'x-amz-metadata-directive takes COPY or REPLACE');
+  throw new S3Error('InvalidArgument', `${name} takes COPY or REPLACE`);
+}
+
+function checkChangesItself(call: Call): void {
+  if (replaces(call, 'metadata') || replaces(call, 'tagging')) return;
+  if (call.headers.has('x-amz-checksum-algorithm') || call.headers.has('x-amz-storage-class'))
+    return;
+  throw new S3Error('InvalidRequest', 'a copy of an object onto itself must replace its metadata');
 }
 
 /** The copy links the source's blocks. */
 export const copyObject: Handler = async (call) => {
   const { buckets, caller, bucket, key, signal } = call;
-  const isReplacing = replacesMetadata(call);
+  const metadata = replaces(call, 'metadata') ? storedHeadersOf(call) : null;
+  const tags = replaces(call, 'tagging') ? tagsIn(call) : null;
   const asked = writeConditionsOf(call);
   const { bucket: from, object: source } = await copySourceOf(call);
-  const { bytes, etag, type } = source;
-  const answer = (wallMs: number, checksum?: Checksum) =>
-    xmlAnswer('CopyObjectResult', {
-      LastModified: new Date(wallMs).toISOString(),
-      ETag: quoted(etag),
-      ...checksumXml(checksum),
-    });
-  if (key.endsWith('/')) {
-    checkFolderBytes(bytes);
-    return answer(await buckets.putFolder(caller, { bucket, key }, asked));
-  }
+  const { bytes, type } = source;
+  const isFolder = key.endsWith('/');
   const isInPlace = from === bucket && source.key === key;
-  const changes = ['x-amz-checksum-algorithm', 'x-amz-storage-class'].some((one) =>
-    call.headers.has(one),
-  );
-  if (isInPlace && !isReplacing && !changes)
-    throw new S3Error(
-      'InvalidRequest',
-      'a copy of an object onto itself must replace its metadata',
-    );
-  const headers = isReplacing ? storedHeadersOf(call) : storedHeadersIn(source);
-  const checksum = await checksumOfCopy(call, source);
+  if (isFolder) checkFolderBytes(bytes);
+  else if (isInPlace) checkChangesItself(call);
+  const etag = isFolder ? folderEtag : source.etag;
+  const headers = withTags(metadata ?? storedHeadersIn(source), tags ?? tagsOf(source));
+  const checksum = isFolder ? undefined : await checksumOfCopy(call, source);
   const describe = () => ({ etag, headers, checksum, parts: source.info?.parts });
   const content =
     type === 'object' || type === 'file'
       ? { source: source.content, isOwn: from === bucket }
       : { file: bytesOfObject(call, source) };
-  // A change of metadata must not bring back bytes that were replaced meanwhile.
-  const isGuarded = isInPlace && asked.ifMatch === undefined && !asked.mustBeNew;
-  const conditions = isGuarded ? { ifMatch: [etag] } : asked;
-  const put = { bucket, key, content, bytes, describe, conditions, signal };
-  const wallMs = await buckets.putObject(caller, put).catch((thrown: unknown) => {
-    const isRace = isGuarded && thrown instanceof S3Error && thrown.status === 412;
-    throw isRace
-      ? new S3Error('SlowDown', `${key} has changed during the copy; try again`)
-      : thrown;
+  // A change of metadata must not bring back bytes or tags that were replaced meanwhile.
+  const conditions = isInPlace ? { ...asked, unchanged: source } : asked;
+  const writing = isFolder
+    ? buckets.putFolder(caller, { bucket, key, headers, conditions })
+    : buckets.putObject(caller, { bucket, key, content, bytes, describe, conditions, signal });
+  const modifiedAtMs = await writing.catch((thrown: unknown) => {
+    if (asked.ifMatch !== undefined || asked.mustBeNew || !isFailedCondition(thrown)) throw thrown;
+    throw new S3Error('SlowDown', `${key} has changed during the copy; try again`);
   });
-  return answer(wallMs, checksum);
+  return xmlAnswer('CopyObjectResult', {
+    LastModified: dateOf({ modifiedAtMs, etag }).toISOString(),
+    ETag: quoted(etag),
+    ...checksumXml(checksum),
+  });
 };
 
 export const deleteObject: Handler = async (call) => {

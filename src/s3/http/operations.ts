@@ -1,6 +1,6 @@
 /**
  * Finds the operation of a request, by its method, its target and the subresource in its query. An
- * unknown subresource is refused. Otherwise `PUT ?tagging` would overwrite the object.
+ * unknown subresource is refused. Otherwise `PUT ?retention` would overwrite the object.
  */
 import { S3Error } from '../error.ts';
 import { createBucket, deleteBucket, emptySetting, headBucket, listBuckets } from './buckets.ts';
@@ -15,9 +15,10 @@ import {
   listParts,
   uploadPart,
 } from './multipart.ts';
-import { getObject, getObjectTagging } from './object-reads.ts';
+import { getObject } from './object-reads.ts';
 import { copyObject, deleteObject, deleteObjects, putObject } from './object-writes.ts';
 import type { S3Request } from './request.ts';
+import { deleteObjectTagging, getObjectTagging, putObjectTagging } from './tagging.ts';
 
 const orCopy =
   (put: Handler, copy: Handler): Handler =>
@@ -42,6 +43,10 @@ const handlers = new Map<string, Handler>([
   ['GET object', getObject],
   ['HEAD object', getObject],
   ['GET object?tagging', getObjectTagging],
+  ['PUT object?tagging', putObjectTagging],
+  ['PUT object?tagging&versionId', putObjectTagging],
+  ['DELETE object?tagging', deleteObjectTagging],
+  ['DELETE object?tagging&versionId', deleteObjectTagging],
   ['PUT object', orCopy(putObject, copyObject)],
   ['DELETE object', deleteObject],
   ['DELETE object?versionId', deleteObject],

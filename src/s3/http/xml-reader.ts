@@ -42,7 +42,10 @@ function withReferences(text: string): string {
   });
 }
 
-async function parse(source: string): Promise<XmlElement> {
+/** Yields before each slice of the document. */
+function* parse(body: Buffer, rootName: string): Generator<void, XmlElement> {
+  if (!isUtf8(body)) throw malformedXml('it is not UTF-8');
+  const source = body.toString();
   const top: XmlElement = { name: '', children: [], text: '' };
   const open = [top];
   let elements = 0;
@@ -85,9 +88,8 @@ async function parse(source: string): Promise<XmlElement> {
     },
     { xmlMode: true, decodeEntities: false },
   );
-  const pace = createPace();
   for (let at = 0; at < source.length; at += sliceCharacters) {
-    await pace();
+    yield;
     parser.write(source.slice(at, at + sliceCharacters));
   }
   if (open.length > 1) throw malformedXml('it ends early');
@@ -99,7 +101,16 @@ async function parse(source: string): Promise<XmlElement> {
   // The parser skips an end tag that has no start.
   if (!source.includes('<!') && source.split('</').length - 1 !== tags)
     throw malformedXml('an end tag has no start');
-  return root;
+  if (root.name === rootName) return root;
+  throw malformedXml(`its element must be ${rootName}`);
+}
+
+/** It lets no other work run, so the caller must limit the size. */
+export function smallXmlOf(body: Uint8Array, root: string): XmlElement {
+  for (const steps = parse(Buffer.from(body), root); ; ) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
 }
 
 /** Returns null for an empty body. */
@@ -119,9 +130,9 @@ export async function readXml(
     pieces.push(piece);
   }
   if (bytes === 0) return null;
-  const body = Buffer.concat(pieces);
-  if (!isUtf8(body)) throw malformedXml('it is not UTF-8');
-  const element = await parse(body.toString());
-  if (element.name === root) return element;
-  throw malformedXml(`its element must be ${root}`);
+  const pace = createPace();
+  for (const steps = parse(Buffer.concat(pieces), root); ; await pace()) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
 }

@@ -9,7 +9,7 @@ import { queries } from '../../../../src/catalog/queries.ts';
 import { uploadsLastMs } from '../../../../src/catalog/upload-rows.ts';
 import { endForgottenUploads } from '../../../../src/s3/upload-ends.ts';
 import { cidOfFile } from '../../../e2e/folders.ts';
-import { completionOf, uploadInParts, xmlTexts } from '../../../e2e/s3-requests.ts';
+import { completionOf, sendS3, uploadInParts, xmlTexts } from '../../../e2e/s3-requests.ts';
 import { useS3Ports } from './port.ts';
 
 const open = await useS3Ports();
@@ -71,7 +71,14 @@ test('a read takes ranges and conditions', async () => {
   };
   const later = new Date(Date.now() + 60_000).toUTCString();
   const earlier = new Date(Date.now() - 60_000).toUTCString();
+  const date = `${(await send('HEAD /home/a')).headers['last-modified']}`;
+  expect(xmlTexts(await send('GET /home'), 'LastModified')).toEqual([new Date(date).toISOString()]);
+  expect((await send('GET /home/a?partNumber=0')).json.code).toBe('InvalidArgument');
+  expect((await send('GET /home/a?partNumber=2')).status).toBe(416);
   const table: [Record<string, string>, string][] = [
+    [{ range: 'bytes=1-1', 'if-range': date }, '206 1'],
+    [{ range: 'bytes=1-1', 'if-range': earlier }, '200 0123456789'],
+    [{ range: 'bytes=1-1', 'if-range': later }, '200 0123456789'],
     [{ range: 'bytes=2-4' }, '206 234'],
     [{ range: 'bytes=-3' }, '206 789'],
     [{ range: 'bytes=8-99' }, '206 89'],
@@ -134,6 +141,55 @@ test('a copy links the bytes, and keeps or replaces the metadata', async () => {
     text: 'text',
     headers: { 'x-amz-meta-n': '2' },
   });
+});
+
+test("a user's `cid` is kept, and a CID that a client sends back is not", async () => {
+  const { send } = await open();
+  const own = await cidOfFile(Buffer.from('new'));
+  const old = await cidOfFile(Buffer.from('old'));
+  for (const given of ['customer-7', '', old]) {
+    await send('PUT /home/a', { body: 'new', headers: { 'x-amz-meta-cid': given } });
+    expect((await send('HEAD /home/a')).headers).toMatchObject({
+      'x-amz-meta-cid': given === old ? own : given,
+      'x-bellwether-cid': own,
+    });
+  }
+});
+
+test('a key for another bucket gets one text for reads and writes', async () => {
+  const limited = await (await open()).targetOf({ only: 'other' });
+  for (const request of [
+    'GET a',
+    'PUT a',
+    'PUT a/',
+    'DELETE a',
+    'DELETE a?tagging',
+    'POST a?uploads',
+  ])
+    expect((await sendS3(limited, request.replace(' ', ' /home/'))).text).toContain(
+      'reaches only the bucket other',
+    );
+});
+
+test('a folder keeps its metadata until it is put, copied onto itself or deleted', async () => {
+  const { send } = await open();
+  const mode = 'x-amz-meta-mode';
+  const modeOf = async (key: string) => (await send(`HEAD /home/${key}`)).headers[mode];
+  await send('PUT /home/d/', { headers: { [mode]: '448' } });
+  for (const request of ['PUT /home/d/e/f', 'DELETE /home/d/e/f', 'PUT /home/d/g']) {
+    await send(request);
+    expect(await modeOf('d/')).toBe('448');
+  }
+  const source = { 'x-amz-copy-source': 'home/d/' };
+  await send('PUT /home/copy/', { headers: source });
+  await send('PUT /home/d/', {
+    headers: { ...source, 'x-amz-metadata-directive': 'REPLACE', [mode]: '511' },
+  });
+  expect([await modeOf('copy/'), await modeOf('d/')]).toEqual(['448', '511']);
+  await send('PUT /home/copy/');
+  await send('DELETE /home/d/');
+  expect([await modeOf('copy/'), await modeOf('d/')]).toEqual([undefined, undefined]);
+  expect((await send('HEAD /home/d/g')).status).toBe(200);
 });
 
 test('both listings and that of versions page through the same keys', async () => {
@@ -256,7 +312,7 @@ test.each([
 ] as const)(
   'equal and copied parts make the file of an add, with %s as %s',
   async (ChecksumAlgorithm, ChecksumType) => {
-    const { sdk, send, agent } = await open();
+    const { sdk, send, agent, target } = await open();
     await send('PUT /home/source', { body: '0123456789' });
     const object = { Bucket, Key: 'big' };
     const { UploadId } = await sdk.send(
@@ -265,6 +321,7 @@ test.each([
         ChecksumAlgorithm,
         ChecksumType,
         Metadata: { n: '1' },
+        Tagging: 'a=1&b=2',
       }),
     );
     const upload = { ...object, UploadId };
@@ -273,18 +330,30 @@ test.each([
       sdk.send(new aws.UploadPartCommand({ ...upload, PartNumber, Body, ChecksumAlgorithm }));
     await putPart(1, Buffer.from('replaced'));
     await Promise.all([1, 4, 9].map((number) => putPart(number, part)));
-    const range = { CopySource: 'home/source', CopySourceRange: 'bytes=2-4' };
-    await sdk.send(new aws.UploadPartCopyCommand({ ...upload, PartNumber: 7, ...range }));
+    const copyPart = (CopySourceRange: string) =>
+      sdk.send(
+        new aws.UploadPartCopyCommand({
+          ...upload,
+          PartNumber: 7,
+          CopySource: 'home/source',
+          CopySourceRange,
+        }),
+      );
+    await expect(copyPart('bytes=2-10')).rejects.toMatchObject(refusal('InvalidArgument'));
+    await expect(copyPart('bytes=20-30')).rejects.toMatchObject(refusal('InvalidRequest'));
+    await copyPart('bytes=2-4');
     const { Parts = [] } = await sdk.send(new aws.ListPartsCommand({ ...upload, MaxParts: 3 }));
     const complete = () =>
       sdk.send(new aws.CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }));
-    const { ETag } = await complete();
+    const { ETag, Location } = await complete();
+    expect(Location).toBe(`${target.url}/home/big`);
     expect((await complete()).ETag).toBe(ETag);
     const whole = Buffer.concat([part, part, Buffer.from('234')]);
     const got = await sdk.send(new aws.GetObjectCommand({ ...object, ChecksumMode: 'ENABLED' }));
     expect(got).toMatchObject({
       ETag,
       ChecksumType,
+      TagCount: 2,
       Metadata: { n: '1', cid: await cidOfFile(whole) },
     });
     expect(hash('md5', await text(got.Body as Readable))).toBe(hash('md5', whole));

@@ -80,12 +80,12 @@ test('what is not served or not valid is refused, and changes nothing', async ()
   const before = root();
   const file = 'PUT /home/dir/file';
   const table: [string, Record<string, string>, string][] = [
-    [`${file}?tagging`, {}, 'NotImplemented'],
+    [`${file}?retention`, {}, 'NotImplemented'],
     [`${file}?acl`, {}, 'NotImplemented'],
     [`${file}?partNumber=1`, {}, 'NotImplemented'],
     [`${file}?partNumber=0&uploadId=x`, {}, 'InvalidArgument'],
     [`${file}?partNumber=1&uploadId=`, {}, 'NoSuchUpload'],
-    ['DELETE /home/dir/file?tagging', {}, 'NotImplemented'],
+    ['DELETE /home/dir/file?retention', {}, 'NotImplemented'],
     ['DELETE /home/dir/file?versionId=3', {}, 'NoSuchVersion'],
     ['DELETE /home?policy', {}, 'NotImplemented'],
     ['PUT /home?versioning', {}, 'NotImplemented'],
