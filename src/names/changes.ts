@@ -125,7 +125,7 @@ export async function policyOfName(deps: PolicyDeps, old: NameRecord | null): Pr
 /** Releases before 0.3 take no rule, so an empty one is left out. */
 export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ? on : undefined);
 
-async function checkedSettings(deps: NameDeps, move: Move, old: NameRecord | null) {
+async function checkedSettings(deps: CatalogWriter, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
   const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
@@ -290,7 +290,7 @@ export async function addVersion(
 
 /** Resolves with the current version. */
 export function changeSettings(
-  deps: NameDeps,
+  deps: CatalogWriter,
   change: NameChange,
   changed: (old: NameSettings, record: NameRecord) => NameSettings | Promise<NameSettings>,
 ): Promise<NameVersion> {
@@ -308,7 +308,7 @@ export function changeSettings(
 
 /** null deletes it. It passes the checks of any other change of `public`. */
 export const setBucketPolicy = (
-  deps: NameDeps,
+  deps: CatalogWriter,
   change: NameChange & Pick<Move, 'gatewayDomain'>,
   bucketPolicy: WantedPolicy | null,
 ): Promise<NameVersion> =>

@@ -1,10 +1,10 @@
 /** What the operations on a bucket share: the caller's rights, the name's record, and an edit. */
 import { AgentError } from '../base/error.ts';
 import { ProblemError } from '../base/problem-error.ts';
-import type { NameRecord } from '../catalog/names.ts';
+import type { NameRecord, PublicAction } from '../catalog/names.ts';
 import { isName } from '../content/formats/name-reference.ts';
 import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
-import { checkScope, type Rights } from '../node/access/api.ts';
+import { type Caller, checkScope, type Rights } from '../node/access/api.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import { conditionFails, noBucket, writeMs } from './rules.ts';
@@ -30,14 +30,43 @@ export function checkWriter(caller: Rights, bucket: string): void {
   checkScope(caller, 'write');
 }
 
-/** Throws `NoSuchBucket`. */
+/** The caller of a request without a signature. */
+export interface Anonymous extends Caller {
+  readonly action: PublicAction;
+}
+
+export const anonymousAt = (bucket: string, action: PublicAction): Anonymous => ({
+  id: 'anonymous',
+  name: null,
+  scope: 'read',
+  only: bucket,
+  action,
+});
+
+export const allowsAnybody = (record: NameRecord | null, action: PublicAction): boolean =>
+  record?.settings.public === true &&
+  record.settings.bucketPolicy?.actions.includes(action) === true;
+
+/** It is the same for a private bucket as for a missing one. */
+export const notSigned = (): S3Error =>
+  new S3Error(
+    'AccessDenied',
+    'the request is not signed, and no bucket policy allows it; ' +
+      "'bellwether api-token create --s3' makes a key",
+  );
+
+/**
+ * Throws `NoSuchBucket`. One record has both the policy and the state, so an anonymous caller can't
+ * get what was written after the policy went.
+ */
 export async function bucketOf(
   { latest }: Pick<BucketDeps, 'latest'>,
-  caller: Rights,
+  caller: Rights | Anonymous,
   name: string,
 ): Promise<NameRecord> {
   checkReach(caller, name);
   const record = isName(name) ? await latest(name) : null;
+  if ('action' in caller && !allowsAnybody(record, caller.action)) throw notSigned();
   if (record === null) throw noBucket(name);
   return record;
 }

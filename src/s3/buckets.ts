@@ -4,16 +4,16 @@ import { ProblemError } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { mtimeOfMs } from '../content/formats/attributes.ts';
 import { isName } from '../content/formats/name-reference.ts';
-import { checkNewName, removeName } from '../names/changes.ts';
+import type { WantedPolicy } from '../names/bucket-policy.ts';
+import { checkNewName, removeName, setBucketPolicy } from '../names/changes.ts';
 import { checkScope, type Rights } from '../node/access/api.ts';
 import { commit } from '../node/replica/commit.ts';
 import { latestRead, localRead, plainWrite, type Reading, timeoutMsDefault } from '../pins/api.ts';
 import { bound } from '../pins/bound.ts';
 import { proposerOf } from '../pins/changes.ts';
-import { checkEditor } from '../pins/rights.ts';
 import { pagesOf } from '../system/pages.ts';
 import { type CorsRule, corsRows } from '../wire/cors-rules.ts';
-import { type BucketDeps, bucketOf } from './access.ts';
+import { type BucketDeps, bucketOf, checkWriter } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import * as objects from './objects.ts';
@@ -36,7 +36,7 @@ async function list({ deps }: BucketDeps, { only }: Rights): Promise<NameRecord[
 }
 
 async function create({ deps, edit }: BucketDeps, caller: Rights, name: string): Promise<void> {
-  checkEditor(caller, name, false);
+  checkWriter(caller, name);
   checkBucketName(name);
   const exists = new S3Error('BucketAlreadyOwnedByYou', `the bucket ${name} exists already`);
   if ((await deps.query('names.get', { name }, latestRead())).value !== null) throw exists;
@@ -96,13 +96,27 @@ async function setCors(
   rules: CorsRule[] | null,
 ): Promise<void> {
   const { deps } = context;
-  checkEditor(caller, name, false);
+  checkWriter(caller, name);
   await commit(proposerOf(deps, plainWrite), async () => {
     await bucketOf(context, caller, name);
     const old = await corsOf(context, name, localRead);
     const command = corsRows.write(name, rules && { rules }, old?.version ?? 0);
     return { commands: old === null && rules === null ? [] : [command], result: () => undefined };
   });
+}
+
+/** null deletes the policy. Both take the rights of `name set --public`. */
+async function setPolicy(
+  context: BucketDeps,
+  caller: Rights,
+  place: { readonly name: string; readonly gatewayDomain: string | null },
+  policy: WantedPolicy | null,
+): Promise<void> {
+  if (caller.only !== null)
+    throw new S3Error('AccessDenied', "a key for one bucket can't change what is public");
+  checkScope(caller, 'write');
+  await bucketOf(context, caller, place.name);
+  await setBucketPolicy(context.deps, { ...place, timeoutMs: writeMs }, policy);
 }
 
 export type Buckets = ReturnType<typeof createBuckets>;
@@ -118,6 +132,7 @@ export const createBuckets = (deps: S3Deps, edit: BucketDeps['edit']) =>
       corsOf,
       findCorsRule,
       setCors,
+      setPolicy,
       findObject: objects.findObject,
       listObjects: objects.listObjects,
       putObject: objects.putObject,

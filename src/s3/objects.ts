@@ -113,6 +113,8 @@ export interface FolderPut extends Put {
 export interface ObjectPut extends Put {
   readonly content: EditContent;
   readonly bytes: number;
+  /** Set if `bytes` is only a lower bound. */
+  readonly bytesRead?: (() => number) | undefined;
   /** Is called once the content has arrived. */
   readonly describe: () => ObjectInfo | Promise<ObjectInfo>;
   readonly signal: AbortSignal;
@@ -145,7 +147,12 @@ export async function putObject(
   let modifiedAtMs = 0;
   async function describe() {
     modifiedAtMs = keptAtMs ?? Date.now();
-    return { bytes, modifiedAtMs, attributes, info: await put.describe() };
+    return {
+      bytes: put.bytesRead?.() ?? bytes,
+      modifiedAtMs,
+      attributes,
+      info: await put.describe(),
+    };
   }
   const change = { type: 'put', path: key, content, describe, ...expected } as const;
   await editBucket(context, caller, { name: bucket, signal }, [change]);

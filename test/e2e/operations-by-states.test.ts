@@ -12,6 +12,7 @@ import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
 import type { Answer } from './requests.ts';
+import { uploadByForm } from './s3-forms.ts';
 import { type S3Key, sendS3, uploadInParts } from './s3-requests.ts';
 
 const { cluster, ask, must, catchUp, rootOf, read, sync, holdersOf, copied, ...control } =
@@ -184,6 +185,14 @@ const operations: Record<string, Operation> = {
   'object put': {
     prepare: makeBucket,
     run: (cell) => sendS3(s3Of(cell), `PUT /${cell.name}/new`, { body: cell.text }),
+    isDone: hasFile('new'),
+    stores: nameRoot,
+    awaitsCopies: true,
+    limitMs: s3LimitMs,
+  },
+  'form upload': {
+    prepare: makeBucket,
+    run: (cell) => uploadByForm(s3Of(cell), cell.name, 'new', cell.text),
     isDone: hasFile('new'),
     stores: nameRoot,
     awaitsCopies: true,

@@ -96,14 +96,22 @@ export async function sendS3(
   request: string,
   { body: given = '', headers: own, unsigned, deadlineMs = 90_000 }: S3Sending = {},
 ): Promise<S3Answer> {
-  const [method, path] = request.split(' ');
   const payload = typeof given === 'function' ? '' : sha256(given);
   const signed = signS3(target, request, { 'x-amz-content-sha256': payload, ...own });
   const body = Buffer.from(typeof given === 'function' ? given(signed.signNext) : given);
   const headers = { ...signed.headers, 'content-length': `${body.length}`, ...unsigned };
+  return sendUnsigned(target.url, request, { body, headers, deadlineMs });
+}
+
+export async function sendUnsigned(
+  url: string,
+  request: string,
+  { body, headers, deadlineMs = 90_000 }: S3Sending & { body?: Uint8Array | string } = {},
+): Promise<S3Answer> {
+  const [method, path] = request.split(' ');
   try {
     const signal = AbortSignal.timeout(deadlineMs);
-    const sent = httpRequest(target.url, { method, path, headers, signal }).end(body);
+    const sent = httpRequest(url, { method, path, headers, signal }).end(body);
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     sent.on('error', () => undefined);
     const bytes = await buffer(response);

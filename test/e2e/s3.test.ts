@@ -6,7 +6,15 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jsonOf, runCommand } from './command.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
-import { completionOf, type S3Key, type S3Sending, sendS3, xmlTexts } from './s3-requests.ts';
+import { policyOf } from './s3-forms.ts';
+import {
+  completionOf,
+  type S3Key,
+  type S3Sending,
+  sendS3,
+  sendUnsigned,
+  xmlTexts,
+} from './s3-requests.ts';
 
 const { cluster, ask, must, rootOf, read, holdersOf, s3Url, createKey, ...control } =
   await createNameCluster();
@@ -85,6 +93,39 @@ test('a bucket is private until its name is public, and synced files are objects
   const id = xmlTexts(await s3('worker-1', 'POST /site/leak?uploads'), 'UploadId');
   for (const copy of ['PUT /site/leak', `PUT /site/leak?partNumber=1&uploadId=${id}`])
     expect((await s3('worker-1', copy, { headers })).text).toMatch(/AccessDenied.*is public/);
+});
+
+test('a policy opens a busy bucket on every node, until it or `public` is taken back', async () => {
+  const statuses = (path: string) =>
+    Promise.all(nodes.map(async (node) => (await sendUnsigned(s3Url(node), `GET ${path}`)).status));
+  const visit = async (path: string) =>
+    (await ask('worker-1', `GET /ipns/open/${path}`, { port: 'gateway' })).status;
+  await put('master-1', '/open');
+  await put('master-1', '/open/file', { body: 'text' });
+  expect(await statuses('/open/file')).toEqual([403, 403, 403]);
+  let isBusy = true;
+  const writers = nodes.map(async (node) => {
+    for (let count = 0; isBusy; count++) await put(node, `/open/${node}`, { body: `${count}` });
+  });
+  const ends = [
+    () => s3('master-2', 'DELETE /open?policy'),
+    () => command('name', 'set', 'open', '--no-public'),
+  ];
+  try {
+    for (const end of ends) {
+      await put('master-2', '/open?policy', { body: policyOf('open') });
+      expect(await statuses('/open/file')).toEqual([200, 200, 200]);
+      expect(await statuses('/open')).toEqual([403, 403, 403]);
+      expect([await visit('file'), await visit('')]).toEqual([200, 404]);
+      expect((await command('public')).out).toContain('@open (also on S3)');
+      await end();
+      expect(await statuses('/open/file')).toEqual([403, 403, 403]);
+      expect(await visit('file')).toBe(404);
+    }
+  } finally {
+    isBusy = false;
+    await Promise.all(writers);
+  }
 });
 
 test('an emptied bucket comes back with a rollback, until its versions are too old', async () => {

@@ -43,7 +43,7 @@ export async function serveS3(
     }
     if (open !== null || port === null) return;
     const { openS3Port } = await import('../../s3/http/server.ts');
-    open = await openS3Port(agent, { host, port, names, onBug });
+    open = await openS3Port(agent, { host, port, names, gateway: config.gateway, onBug });
     const leaf = agent.access.certificate?.current().leaf;
     const url = statusUrlOf(host, open.port, networkInterfaces(), leaf ? 'https' : 'http');
     state.s3Url = leaf ? certifiedUrlOf(url, leaf, names) : url;

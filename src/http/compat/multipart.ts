@@ -14,7 +14,7 @@ const folderType = 'application/x-directory';
 const symlinkType = 'application/symlink';
 const targetBytesMax = 4096;
 
-interface Part {
+export interface Part {
   readonly field: string;
   readonly name: string;
   readonly type: string;
@@ -36,7 +36,11 @@ function unescaped(name: string): string {
   }
 }
 
-async function* partsOf(body: Readable, contentType: string): AsyncGenerator<Part> {
+/** Each part must be read to its end before the next. */
+export async function* partsOf(
+  body: AsyncIterable<Uint8Array>,
+  contentType: string,
+): AsyncGenerator<Part> {
   const headers = { 'content-type': contentType };
   const parser = Busboy({ headers, preservePath: true, isPartAFile: () => true });
   const parts = new PassThrough({ objectMode: true });
@@ -50,7 +54,7 @@ async function* partsOf(body: Readable, contentType: string): AsyncGenerator<Par
   parts.on('error', () => undefined); // the loop below throws it
   parser.on('file', (field = '', content, name = '', _encoding, type) => {
     last = content.on('error', () => undefined); // its reader gets it
-    parts.write({ field, name: unescaped(name), type, content } satisfies Part);
+    parts.write({ field, name, type, content } satisfies Part);
   });
   parser.on('error', fail).on('finish', () => parts.end());
 
@@ -105,7 +109,7 @@ export async function* filesOf(
   try {
     for await (const { field, name, type, content } of partsOf(body, contentType)) {
       isEmpty = false;
-      const path = pathInside(name.replace(/^\/+/, ''), 'file name') ?? '';
+      const path = pathInside(unescaped(name).replace(/^\/+/, ''), 'file name') ?? '';
       const attributes = preserved && attributesOfField(field, preserved);
       const entry = { path, ...(attributes && { attributes }) };
       if (type.startsWith('multipart/'))

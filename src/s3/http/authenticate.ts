@@ -7,26 +7,28 @@ import { visitorOf } from '../../http/gateway/public/visitors.ts';
 import type { ApiTokens, Caller } from '../../node/access/api.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { S3Error } from '../error.ts';
+import type { BodySigning, Claim } from './claim.ts';
 import type { S3Request } from './request.ts';
-import {
-  type Credential,
-  checkSignature,
-  checkTime,
-  credentialOf,
-  type SignatureCheck,
-  signatureCheckOf,
-} from './signature.ts';
+import { claimOfRequest } from './signature.ts';
+import { claimOfUrlV2 } from './signature-v2.ts';
 
 /** For one address. */
 const failures = { burst: 30, pauseMs: 100 };
 
 export interface Signed {
   readonly caller: Caller;
-  readonly credential: Credential;
-  readonly isSigned: SignatureCheck;
+  readonly signing: BodySigning;
 }
 
-export type Authenticate = (request: S3Request, raw: IncomingMessage) => Promise<Signed>;
+/** null if the request has no signature. */
+export function claimOf(request: S3Request, raw: IncomingMessage): Claim | null {
+  const { headers, query } = request;
+  if (headers.has('authorization') || query.has('X-Amz-Algorithm'))
+    return claimOfRequest(request, raw.headersDistinct, Date.now());
+  return query.has('AWSAccessKeyId') ? claimOfUrlV2(request, Date.now()) : null;
+}
+
+export type Authenticate = (claim: Claim, raw: IncomingMessage) => Promise<Signed>;
 
 export function createAuthenticator(tokens: ApiTokens): Authenticate {
   const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
@@ -43,17 +45,14 @@ export function createAuthenticator(tokens: ApiTokens): Authenticate {
     allowance.left -= 1;
   }
 
-  return async (request, raw) => {
-    const credential = credentialOf(request);
-    checkTime(credential, Date.now());
-    const id = idInAccessKey(credential.accessKeyId);
+  return async (claim, raw) => {
+    const id = idInAccessKey(claim.accessKeyId);
     const secret = id === null ? null : await tokens.secretOf(id);
     try {
       if (id === null || secret === null)
         throw new AgentError('unauthorized', 'this cluster has no S3 key with that access key id');
-      const isSigned = signatureCheckOf(credential, secret);
-      checkSignature(request, raw.headersDistinct, credential, isSigned);
-      return tokens.callerOfKey(id).then((caller) => ({ caller, credential, isSigned }));
+      const signing = claim.verify(secret);
+      return tokens.callerOfKey(id).then((caller) => ({ caller, signing }));
     } catch (thrown) {
       countFailure(raw);
       throw thrown;

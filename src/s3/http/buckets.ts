@@ -42,11 +42,3 @@ export const headBucket: Handler = async ({ buckets, caller, bucket }) => {
   await buckets.get(caller, bucket);
   return { headers: { 'x-amz-bucket-region': region } };
 };
-
-/** An empty element stands for the first region, and for versioning that was never turned on. */
-export const emptySetting =
-  (root: string): Handler =>
-  async ({ buckets, caller, bucket }) => {
-    await buckets.get(caller, bucket);
-    return xmlAnswer(root, '');
-  };

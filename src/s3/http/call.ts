@@ -11,6 +11,8 @@ export interface Call extends S3Request {
   readonly caller: Caller;
   readonly buckets: Buckets;
   readonly payload: Payload;
+  /** The domain of this node's public gateway. */
+  readonly gatewayDomain: string | null;
   /** Aborted when the client of a write has left. */
   readonly signal: AbortSignal;
   /** The keys that the audit log names besides the path. */

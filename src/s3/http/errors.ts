@@ -1,4 +1,5 @@
 /** Turns any failure into an error of S3. Clients repeat a request after a status of 500 or 503. */
+import { STATUS_CODES } from 'node:http';
 import type { ErrorCode } from '../../base/error.ts';
 import { problemOf, withNodeNames } from '../../http/server/problem.ts';
 import { type S3Code, S3Error } from '../error.ts';
@@ -24,13 +25,24 @@ export interface Failure {
   readonly isBug: boolean;
 }
 
-export function failureOf(thrown: unknown, nameOf: (peer: string) => string): Failure {
+interface Asking {
+  readonly requestId: string;
+  /** The causes of this node's own failures may name members, which a stranger must not learn. */
+  readonly isKnown: boolean;
+}
+
+export function failureOf(
+  thrown: unknown,
+  nameOf: (peer: string) => string,
+  { requestId, isKnown }: Asking,
+): Failure {
   const problem = withNodeNames(problemOf(thrown), nameOf);
   const code = 'quotaBytes' in problem ? 'QuotaExceeded' : codes[problem.code];
   const { s3Code, status, message } =
     thrown instanceof S3Error ? thrown : new S3Error(code ?? 'ServiceUnavailable', problem.detail);
+  const shown = isKnown || status < 500 || s3Code === 'SlowDown' ? message : STATUS_CODES[status];
   // No XML parser of a client takes a control character.
-  const Message = message.toWellFormed().replace(/[\p{Cc}\ufffe\uffff]/gu, '?');
-  const answer = { ...xmlAnswer('Error', { Code: s3Code, Message }), status };
+  const Message = `${shown}`.toWellFormed().replace(/[\p{Cc}\ufffe\uffff]/gu, '?');
+  const answer = { ...xmlAnswer('Error', { Code: s3Code, Message, RequestId: requestId }), status };
   return { answer, isBug: problem.code === 'internal' };
 }

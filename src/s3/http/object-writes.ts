@@ -44,7 +44,8 @@ export const putObject: Handler = async (call) => {
     return { etag, headers, checksum: checksum ?? undefined };
   }
   const content = { file: body.content };
-  await buckets.putObject(caller, { bucket, key, content, bytes, describe, conditions, signal });
+  const size = { bytes, bytesRead: payload.bytesRead };
+  await buckets.putObject(caller, { bucket, key, content, ...size, describe, conditions, signal });
   const { etag, checksum } = body.describe();
   return { headers: { etag: quoted(etag), ...checksumHeaders(checksum) } };
 };

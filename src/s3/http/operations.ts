@@ -3,9 +3,11 @@
  * unknown subresource is refused. Otherwise `PUT ?retention` would overwrite the object.
  */
 import { S3Error } from '../error.ts';
-import { createBucket, deleteBucket, emptySetting, headBucket, listBuckets } from './buckets.ts';
+import { getAcl, putAcl, withAcl, withAclOfNewBucket } from './acl.ts';
+import { createBucket, deleteBucket, headBucket, listBuckets } from './buckets.ts';
 import type { Handler } from './call.ts';
 import { deleteCors, getCors, putCors } from './cors.ts';
+import { fixedSettings } from './fixed-settings.ts';
 import { listObjects, listUploads, listVersions } from './listings.ts';
 import {
   abortUpload,
@@ -17,7 +19,8 @@ import {
 } from './multipart.ts';
 import { getObject } from './object-reads.ts';
 import { copyObject, deleteObject, deleteObjects, putObject } from './object-writes.ts';
-import type { S3Request } from './request.ts';
+import { deletePolicy, getPolicy, getPolicyStatus, putPolicy } from './policy.ts';
+import { isObjectHeader, type S3Request } from './request.ts';
 import { deleteObjectTagging, getObjectTagging, putObjectTagging } from './tagging.ts';
 
 const orCopy =
@@ -29,13 +32,20 @@ const orCopy =
 const handlers = new Map<string, Handler>([
   ['GET /', listBuckets],
   ['HEAD bucket', headBucket],
-  ['PUT bucket', createBucket],
+  ['PUT bucket', withAclOfNewBucket(createBucket)],
   ['DELETE bucket', deleteBucket],
   ['GET bucket', listObjects],
   ['GET bucket?versions', listVersions],
   ['GET bucket?uploads', listUploads],
-  ['GET bucket?location', emptySetting('LocationConstraint')],
-  ['GET bucket?versioning', emptySetting('VersioningConfiguration')],
+  ...Object.entries(fixedSettings).map(([name, get]) => [`GET bucket?${name}`, get] as const),
+  ['GET bucket?policy', getPolicy],
+  ['PUT bucket?policy', putPolicy],
+  ['DELETE bucket?policy', deletePolicy],
+  ['GET bucket?policyStatus', getPolicyStatus],
+  ['GET bucket?acl', getAcl],
+  ['PUT bucket?acl', putAcl],
+  ['GET object?acl', getAcl],
+  ['PUT object?acl', putAcl],
   ['GET bucket?cors', getCors],
   ['PUT bucket?cors', putCors],
   ['DELETE bucket?cors', deleteCors],
@@ -47,10 +57,10 @@ const handlers = new Map<string, Handler>([
   ['PUT object?tagging&versionId', putObjectTagging],
   ['DELETE object?tagging', deleteObjectTagging],
   ['DELETE object?tagging&versionId', deleteObjectTagging],
-  ['PUT object', orCopy(putObject, copyObject)],
+  ['PUT object', withAcl(orCopy(putObject, copyObject))],
   ['DELETE object', deleteObject],
   ['DELETE object?versionId', deleteObject],
-  ['POST object?uploads', createUpload],
+  ['POST object?uploads', withAcl(createUpload)],
   ['PUT object?partNumber&uploadId', orCopy(uploadPart, copyPart)],
   ['GET object?uploadId', listParts],
   ['POST object?uploadId', completeUpload],
@@ -60,9 +70,11 @@ const handlers = new Map<string, Handler>([
 /** Clients send these with an empty value too. */
 const plainFields =
   /^(prefix|delimiter|.*marker|.*-token|start-after|encoding-type|versionId|response-.*)$/;
-const subresources = new Set(
-  [...handlers.keys()].flatMap((id) => /^GET \w+\?(\w+)$/.exec(id)?.[1] ?? []),
-);
+/** Presigned URLs have these. */
+const signerFields = /^(x-id|AWSAccessKeyId|Signature|content-length)$/i;
+
+const targetOf = ({ bucket, key }: S3Request): string =>
+  key !== '' ? 'object' : bucket !== '' ? 'bucket' : '/';
 
 export const isRead = ({ method }: Pick<S3Request, 'method'>): boolean =>
   method === 'GET' || method === 'HEAD';
@@ -70,8 +82,9 @@ export const isRead = ({ method }: Pick<S3Request, 'method'>): boolean =>
 /** The fields of the query that choose the operation. A read ignores unknown ones with a value. */
 export function selectorsOf(request: S3Request): string[] {
   const selects = ([name, value]: [string, string]): boolean => {
-    if (/^x-(amz-|id$)/i.test(name)) return false;
-    return !isRead(request) || subresources.has(name) || (value === '' && !plainFields.test(name));
+    if (isObjectHeader(name) || signerFields.test(name)) return false;
+    if (!isRead(request) || handlers.has(`GET ${targetOf(request)}?${name}`)) return true;
+    return value === '' && !plainFields.test(name);
   };
   return [...request.query]
     .filter(selects)
@@ -79,9 +92,12 @@ export function selectorsOf(request: S3Request): string[] {
     .sort();
 }
 
+export const isForm = (request: S3Request): boolean =>
+  request.method === 'POST' && targetOf(request) === 'bucket' && selectorsOf(request).length === 0;
+
 export function handlerOf(request: S3Request): Handler {
-  const { method, bucket, key } = request;
-  const target = key !== '' ? 'object' : bucket !== '' ? 'bucket' : '/';
+  const { method } = request;
+  const target = targetOf(request);
   const selectors = selectorsOf(request).join('&');
   const handler = handlers.get(`${method} ${target}${selectors && `?${selectors}`}`);
   if (handler !== undefined) return handler;
@@ -90,7 +106,5 @@ export function handlerOf(request: S3Request): Handler {
       'NotImplemented',
       `this server has no ${method} with ?${selectors.slice(0, 80)}`,
     );
-  if (method === 'POST' && target === 'bucket')
-    throw new S3Error('NotImplemented', 'this server takes no forms; use a presigned PUT');
   throw new S3Error('MethodNotAllowed', `${method} is not allowed here`);
 }

@@ -6,11 +6,10 @@ import { createHash } from 'node:crypto';
 import { present } from '../../base/assert.ts';
 import type { Checksum, ChecksumAlgorithm } from '../../wire/object-info.ts';
 import { S3Error } from '../error.ts';
-import type { Signed } from './authenticate.ts';
 import { algorithmOf, base64Of, checksumPrefix, createHasher, declaredIn } from './checksums.ts';
 import { decodeChunks } from './chunked-body.ts';
+import { type BodySigning, unsignedPayload } from './claim.ts';
 import type { S3Request } from './request.ts';
-import { unsignedPayload } from './signature.ts';
 
 const chunkedForms: Readonly<Record<string, { readonly isSigned: boolean }>> = {
   'STREAMING-AWS4-HMAC-SHA256-PAYLOAD': { isSigned: true },
@@ -35,6 +34,8 @@ export interface DigestedBody {
 export interface Payload {
   /** null if the request does not state its length. */
   readonly bytes: number | null;
+  /** Set if `bytes` is only a lower bound. It gives the length once the content has ended. */
+  readonly bytesRead?: () => number;
   /** `algorithm` is computed even if the request declares no checksum. */
   open(how?: { algorithm?: ChecksumAlgorithm | undefined; isXml?: boolean }): DigestedBody;
 }
@@ -112,11 +113,10 @@ function checksumIn({ headers, query }: S3Request): Partial<Checksum> & { isTrai
 
 export function payloadOf(
   request: S3Request,
-  { credential, isSigned }: Signed,
+  { payloadHash, seed, isSigned }: BodySigning,
   source: AsyncIterable<Uint8Array>,
   onRefusal: (thrown: unknown) => void,
 ): Payload {
-  const { payloadHash, signature: seed } = credential;
   const chunked = Object.hasOwn(chunkedForms, payloadHash) ? chunkedForms[payloadHash] : undefined;
   const isHash = /^[0-9a-f]{64}$/i.test(payloadHash);
   if (chunked === undefined && !isHash && payloadHash !== unsignedPayload)

@@ -17,7 +17,7 @@ export interface S3Request {
   /** Empty for a request to a bucket. */
   readonly key: string;
   readonly query: URLSearchParams;
-  /** With the `x-amz-` fields of the query, which is where a presigned URL has them. */
+  /** With those that a presigned URL has in its query. */
   readonly headers: ReadonlyMap<string, string>;
 }
 
@@ -61,6 +61,16 @@ function bucketInHost(
   );
 }
 
+/** Whether a field of a form or a query is named like a header that describes an object. */
+export const isObjectHeader = (name: string): boolean =>
+  /^(x-amz-.*|cache-control|content-(disposition|encoding|language|md5|type)|expires)$/is.test(
+    name,
+  );
+
+/** With version 2, `Expires` is the end of the URL. */
+const isHeaderField = (name: string, query: URLSearchParams): boolean =>
+  isObjectHeader(name) && !(name === 'Expires' && query.has('AWSAccessKeyId'));
+
 export function s3RequestOf(
   raw: IncomingMessage,
   url: string,
@@ -73,7 +83,7 @@ export function s3RequestOf(
   const sent = raw.headersDistinct;
   for (const name in sent) headers.set(name, sent[name]?.join(',') ?? '');
   for (const [name, value] of query)
-    if (/^x-amz-/i.test(name)) headers.set(name.toLowerCase(), asHeaderValue(value));
+    if (isHeaderField(name, query)) headers.set(name.toLowerCase(), asHeaderValue(value));
   const hosted = bucketInHost(raw.headers.host, isOurs);
   const [first = '', ...others] = unescapedText(path).slice(1).split('/');
   const bucket = hosted ?? first;

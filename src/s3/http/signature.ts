@@ -1,15 +1,21 @@
-/** Checks Signature Version 4, in the `Authorization` header or in a presigned URL. */
+/** Checks Signature Version 4, in the `Authorization` header, a presigned URL or a form. */
 import { createHmac, createSecretKey, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { getCanonicalQuery } from '@smithy/signature-v4';
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
+import {
+  type Claim,
+  type SignatureCheck,
+  unsignedBody,
+  unsignedPayload,
+  wrongSignature,
+} from './claim.ts';
 import { type S3Request, unescapedText } from './request.ts';
 
 const algorithm = 'AWS4-HMAC-SHA256';
 const skewMsMax: Ms = 15 * 60_000;
 const presignedSecondsMax = 7 * 86_400;
-export const unsignedPayload = 'UNSIGNED-PAYLOAD';
 export const emptySha256 = hash('sha256', '', 'hex');
 
 /** What a request claims. */
@@ -21,7 +27,6 @@ export interface Credential {
   readonly time: string;
   readonly signedHeaders: readonly string[];
   readonly signature: string;
-  /** The SHA-256 of the body in hex, or the name of another form of payload. */
   readonly payloadHash: string;
   /** null unless the URL is presigned. */
   readonly lastsMs: Ms | null;
@@ -88,16 +93,11 @@ function fromHeader({ headers }: S3Request, authorization: string): Credential {
   throw new S3Error('InvalidRequest', 'a body needs the header x-amz-content-sha256');
 }
 
-export function credentialOf(request: S3Request): Credential {
+function credentialOf(request: S3Request): Credential {
   const { headers, query } = request;
   const authorization = headers.get('authorization');
   if (authorization?.startsWith(`${algorithm} `)) return fromHeader(request, authorization);
   if (query.has('X-Amz-Algorithm')) return fromQuery(request);
-  if (authorization === undefined && !query.has('AWSAccessKeyId'))
-    throw new S3Error(
-      'AccessDenied',
-      "the request is not signed; 'bellwether api-token create --s3' makes a key",
-    );
   throw new S3Error(
     'InvalidRequest',
     'The authorization mechanism you have provided is not supported. ' +
@@ -105,7 +105,7 @@ export function credentialOf(request: S3Request): Credential {
   );
 }
 
-export function checkTime({ time, lastsMs }: Credential, wallMs: Ms): void {
+function checkTime({ time, lastsMs }: Credential, wallMs: Ms): void {
   const ageMs = wallMs - wallMsOf(time);
   if (lastsMs !== null && ageMs > lastsMs) throw new S3Error('AccessDenied', 'Request has expired');
   if (ageMs >= -skewMsMax && (lastsMs !== null || ageMs <= skewMsMax)) return;
@@ -120,22 +120,19 @@ const signingKeys = new LRUCache<string, KeyObject>({ max: 1000 });
 const hmac = (key: KeyObject | Buffer, text: string): Buffer =>
   createHmac('sha256', key).update(text).digest();
 
+const isHmac = (signature: string, key: KeyObject, text: string): boolean =>
+  /^[0-9a-f]{64}$/.test(signature) &&
+  timingSafeEqual(Buffer.from(signature, 'hex'), hmac(key, text));
+
 const signingKeyOf = (secret: string, scope: string): KeyObject =>
   createSecretKey(scope.split('/').reduce<Buffer>(hmac, Buffer.from(`AWS4${secret}`)));
-
-/** Returns whether a signature is that of a text, whose first line names its kind. */
-export type SignatureCheck = (signature: string, kind: string, lines: readonly string[]) => boolean;
 
 export function signatureCheckOf({ scope, time }: Credential, secret: string): SignatureCheck {
   const id = `${secret} ${scope}`;
   const key = signingKeys.get(id) ?? signingKeyOf(secret, scope);
   signingKeys.set(id, key);
-  return (signature, kind, lines) => {
-    const wanted = hmac(key, [algorithm + kind, time, scope, ...lines].join('\n'));
-    return (
-      /^[0-9a-f]{64}$/.test(signature) && timingSafeEqual(Buffer.from(signature, 'hex'), wanted)
-    );
-  };
+  return (signature, kind, lines) =>
+    isHmac(signature, key, [algorithm + kind, time, scope, ...lines].join('\n'));
 }
 
 export const escapedPath = (path: string): string =>
@@ -158,7 +155,7 @@ function canonicalQueryOf(query: URLSearchParams): string {
 }
 
 /** `sent` are the headers without the fields of the query. Throws unless the signature matches. */
-export function checkSignature(
+function checkSignature(
   { method, path, query }: S3Request,
   sent: NodeJS.Dict<string[]>,
   { signedHeaders, signature, payloadHash }: Credential,
@@ -176,8 +173,40 @@ export function checkSignature(
   }
   // A proxy or a browser may have changed which characters are escaped.
   if (fits(path) || fits(escapedPath(unescapedText(path)))) return;
-  throw new S3Error(
-    'SignatureDoesNotMatch',
-    'the signature does not match; check the secret key, and that a proxy keeps the Host header',
-  );
+  throw wrongSignature('a proxy keeps the Host header');
+}
+
+export function claimOfRequest(request: S3Request, sent: NodeJS.Dict<string[]>, wallMs: Ms): Claim {
+  const credential = credentialOf(request);
+  const { accessKeyId, payloadHash, signature: seed } = credential;
+  checkTime(credential, wallMs);
+  return {
+    accessKeyId,
+    verify(secret) {
+      const isSigned = signatureCheckOf(credential, secret);
+      checkSignature(request, sent, credential, isSigned);
+      return { payloadHash, seed, isSigned };
+    },
+  };
+}
+
+/** A form signs only its policy, which has the expiry. */
+export function claimOfForm(fields: ReadonlyMap<string, string>, policy: string): Claim {
+  const refusal = (why: string) => new S3Error('InvalidArgument', why);
+  if (fields.get('x-amz-algorithm') !== algorithm)
+    throw refusal(`x-amz-algorithm must be ${algorithm}`);
+  const given = {
+    credential: fields.get('x-amz-credential'),
+    signedHeaders: '',
+    signature: fields.get('x-amz-signature'),
+    time: fields.get('x-amz-date'),
+  };
+  const { accessKeyId, scope, signature } = parsed(given, refusal);
+  return {
+    accessKeyId,
+    verify(secret) {
+      if (isHmac(signature, signingKeyOf(secret, scope), policy)) return unsignedBody;
+      throw wrongSignature('the policy is unchanged');
+    },
+  };
 }

@@ -2,7 +2,7 @@
 
 type XmlValue = string | number | boolean | XmlFields;
 
-/** An array repeats its element. null and undefined leave it out. */
+/** An array repeats its element. null and undefined leave it out. A name may end with attributes. */
 export interface XmlFields {
   readonly [element: string]: XmlValue | readonly XmlValue[] | null | undefined;
 }
@@ -28,14 +28,15 @@ function contentOf(value: XmlValue): string {
   for (const name in value) {
     const given = value[name];
     const items: readonly XmlValue[] = Array.isArray(given) ? given : [given];
+    const end = typeof given === 'object' ? name.split(' ', 1)[0] : name;
     for (const item of items)
-      if (item !== null && item !== undefined) text += `<${name}>${contentOf(item)}</${name}>`;
+      if (item !== null && item !== undefined) text += `<${name}>${contentOf(item)}</${end}>`;
   }
   return text;
 }
 
 export function xmlDocument(root: string, value: XmlValue): string {
-  // botocore finds the code of an error only outside a namespace.
-  const start = root === 'Error' ? root : `${root} xmlns="${namespace}"`;
+  // botocore finds the code of an error only outside a namespace. AWS has none for a form either.
+  const start = root === 'Error' || root === 'PostResponse' ? root : `${root} xmlns="${namespace}"`;
   return `<?xml version="1.0" encoding="UTF-8"?>\n<${start}>${contentOf(value)}</${root}>`;
 }

@@ -31,7 +31,10 @@ import { createHttpServer } from '../../../src/http/server/server.ts';
 import { pinTargetOf } from '../../../src/pins/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeChunks } from '../../../src/s3/http/chunked-body.ts';
+import { withFormBody } from '../../../src/s3/http/form-body.ts';
+import { readFormPolicy } from '../../../src/s3/http/form-policy.ts';
 import { readXml } from '../../../src/s3/http/xml-reader.ts';
+import { readBucketPolicy } from '../../../src/s3/policy-document.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
 import { withPdfium } from '../../../src/search/extract/formats/pdfium.ts';
@@ -126,6 +129,11 @@ export const fromPeople: Decoders = {
   decodeEntryNode,
   decodeChunks: asBody((content) => Array.fromAsync(decodeChunks(content, null, new Map()))),
   readXml: asBody((content) => readXml({ open: () => ({ content }) } as never, 'Delete', 2 ** 22)),
+  readFormPolicy: asText(readFormPolicy),
+  readBucketPolicy: asText((text) => readBucketPolicy('b', text)),
+  readForm: asBody((body) =>
+    withFormBody(body, 'multipart/form-data; boundary=b', ({ file }) => Array.fromAsync(file)),
+  ),
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),

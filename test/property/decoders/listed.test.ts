@@ -65,6 +65,8 @@ const fuzzed: Readonly<Record<string, string>> = {
   'content/formats/tar-folder.ts': 'readArchive',
   'mesh/identity.ts': 'loadIdentity',
   'replication/plan/metadata.ts': 'readContent',
+  's3/http/form-policy.ts': 'readFormPolicy',
+  's3/policy-document.ts': 'readBucketPolicy',
   'cli/lines.ts': 'readLines',
   'search/extract/decode-text.ts': 'extractText',
   'search/extract/formats/pdf.ts': 'extractText',

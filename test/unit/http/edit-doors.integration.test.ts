@@ -5,6 +5,7 @@ import { createDialect } from '../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
 import { changeSettings } from '../../../src/names/changes.ts';
 import type { TokenRequest } from '../../../src/node/access/api.ts';
+import { uploadByForm } from '../../e2e/s3-forms.ts';
 import { sendS3, uploadInParts } from '../../e2e/s3-requests.ts';
 import { useS3Ports } from '../s3/http/port.ts';
 
@@ -49,6 +50,8 @@ const doors: Record<string, Door> = {
   },
   PutObject: (_, target, path) =>
     sendS3(target, `PUT /home/${path}`, { body: content }).then(refusalIn),
+  'a POST form': (_, target, path) =>
+    uploadByForm(target, 'home', decodeURIComponent(path), content).then(refusalIn),
   'a multipart upload': (_, target, path) =>
     uploadInParts(target, `/home/${path}`, [Buffer.from(content)]).then(refusalIn),
 };

@@ -3,6 +3,7 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { afterAll, expect, onTestFinished } from 'vitest';
 import { queries } from '../../../../src/catalog/queries.ts';
 import type { TokenRequest } from '../../../../src/node/access/api.ts';
+import { gatewaySchema } from '../../../../src/node/config/gateway-schema.ts';
 import { openS3Port } from '../../../../src/s3/http/server.ts';
 import { type S3Sending, sendS3, xmlTexts } from '../../../e2e/s3-requests.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
@@ -14,13 +15,18 @@ export async function useS3Ports() {
   const { engine } = await place.openHere('s3');
 
   /** It has the bucket `home`. */
-  return async () => {
+  return async (gateway = {}) => {
     const agent = createTestAgent();
     useEngine(agent, engine);
     agent.verifiedCopiesOf = () => 2;
     agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
     const bugs: unknown[] = [];
-    const options = { host: '127.0.0.1', port: 0, names: ['s3.example.org'] };
+    const options = {
+      host: '127.0.0.1',
+      port: 0,
+      names: ['s3.example.org'],
+      gateway: gatewaySchema.parse(gateway),
+    };
     const { port, close } = await openS3Port(agent, { ...options, onBug: (bug) => bugs.push(bug) });
     const url = `http://127.0.0.1:${port}`;
     const { tokens, owner } = agent.access;

@@ -81,20 +81,21 @@ test('what is not served or not valid is refused, and changes nothing', async ()
   const file = 'PUT /home/dir/file';
   const table: [string, Record<string, string>, string][] = [
     [`${file}?retention`, {}, 'NotImplemented'],
-    [`${file}?acl`, {}, 'NotImplemented'],
+    [`${file}?acl`, {}, 'MalformedXML'],
     [`${file}?partNumber=1`, {}, 'NotImplemented'],
     [`${file}?partNumber=0&uploadId=x`, {}, 'InvalidArgument'],
     [`${file}?partNumber=1&uploadId=`, {}, 'NoSuchUpload'],
     ['DELETE /home/dir/file?retention', {}, 'NotImplemented'],
     ['DELETE /home/dir/file?versionId=3', {}, 'NoSuchVersion'],
-    ['DELETE /home?policy', {}, 'NotImplemented'],
+    ['DELETE /home?encryption', {}, 'NotImplemented'],
     ['PUT /home?versioning', {}, 'NotImplemented'],
-    ['GET /home?lifecycle', {}, 'NotImplemented'],
-    ['POST /home', {}, 'NotImplemented'],
+    ['PUT /home?lifecycle', {}, 'NotImplemented'],
+    ['POST /home', {}, 'MalformedPOSTRequest'],
     ['PATCH /home/dir/file', {}, 'MethodNotAllowed'],
     [file, { 'x-amz-server-side-encryption': 'AES256' }, 'NotImplemented'],
     [file, { 'x-amz-object-lock-mode': 'COMPLIANCE' }, 'NotImplemented'],
-    [file, { 'x-amz-acl': 'public-read' }, 'NotImplemented'],
+    [file, { 'x-amz-acl': 'public-read-write' }, 'NotImplemented'],
+    [file, { 'x-amz-grant-read': 'id=x' }, 'NotImplemented'],
     [file, { 'x-amz-write-offset-bytes': '4' }, 'NotImplemented'],
     [file, { 'x-amz-checksum-xxhash64': 'AAAA' }, 'NotImplemented'],
     [file, { 'x-amz-meta-long': 'x'.repeat(2048) }, 'MetadataTooLarge'],
@@ -154,6 +155,7 @@ test('a key reaches only what its token reaches, and only while that lasts', asy
     'DELETE /home/a',
     'POST /home/a?uploads',
     'DELETE /home?cors',
+    'DELETE /home?policy',
     'PUT /new',
     'DELETE /home',
   ];
@@ -165,6 +167,8 @@ test('a key reaches only what its token reaches, and only while that lasts', asy
     'GET /home',
     'GET /home?uploads',
     'GET /home?cors',
+    'GET /home?policy',
+    'GET /home/a?acl',
     'GET /nothing',
   ])
     expect((await sendS3(limited, request)).json.code, request).toBe('AccessDenied');
