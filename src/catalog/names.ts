@@ -248,14 +248,18 @@ export function* allNames(db: DatabaseSync): Generator<NameRecord> {
   for (const { names } of allPages((after) => namesList(db, { after }))) yield* names;
 }
 
+/** A policy alone makes no IPNS key, since S3 can't delete a bucket that has one. */
+const staysKeyless = ({ bucketPolicy, ipns, listing }: NameSettings): boolean =>
+  bucketPolicy?.madePublic === true && ipns === null && !listing;
+
 /** Whether the current version gets an IPNS record. Release 0.3 heeds only `public`. */
 export const wantsRecord = ({ versions, settings }: NameRecord): boolean =>
-  settings.public || settings.published?.cid === versions[0].cid;
+  (settings.public && !staysKeyless(settings)) || settings.published?.cid === versions[0].cid;
 
-/** The names that want a record or follow another, each with only its current version. */
+/** The names that are public, want a record or follow another, with only their current version. */
 export const namesWithIpns = defineQuery(z.object({}), (db): NameRecord[] =>
   [...allNames(db)]
-    .filter((name) => wantsRecord(name) || name.settings.follow !== null)
+    .filter((name) => name.settings.public || wantsRecord(name) || name.settings.follow !== null)
     .map((name) => ({ ...name, versions: [name.versions[0]] })),
 );
 

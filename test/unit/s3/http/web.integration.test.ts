@@ -2,7 +2,9 @@
 import { createHmac } from 'node:crypto';
 import { GetObjectAclCommand, PutObjectAclCommand } from '@aws-sdk/client-s3';
 import { describe, expect, test, vi } from 'vitest';
+import { present } from '../../../../src/base/assert.ts';
 import { AgentError } from '../../../../src/base/error.ts';
+import { wantsRecord } from '../../../../src/catalog/names.ts';
 import { visitorLimitsOf } from '../../../../src/http/gateway/public/visitor-limits.ts';
 import { encodeForm, type Fields, policyOf, signForm } from '../../../e2e/s3-forms.ts';
 import { type S3Key, sendS3, sendUnsigned, xmlTexts } from '../../../e2e/s3-requests.ts';
@@ -243,6 +245,7 @@ test.for([
   await allow();
   await allow(listing);
   expect(record()?.settings).toMatchObject({ public: true, listing: 'public' in before });
+  expect(wantsRecord(present(record(), 'the name'))).toBe('public' in before);
   await set(between);
   await send('DELETE /home?policy');
   expect(record()?.settings).toMatchObject(after);
