@@ -19,8 +19,7 @@ import {
   partChecksumXml,
 } from './checksums.ts';
 import { etagsIn, writeConditionsOf } from './conditions.ts';
-import { storedHeadersOf } from './object-headers.ts';
-import { copySourceOf } from './object-reads.ts';
+import { copySourceOf, givenHeadersOf } from './object-reads.ts';
 import { lengthOfBody } from './object-writes.ts';
 import { digesting } from './payload.ts';
 import { numberIn, objectUrlOf } from './request.ts';
@@ -57,7 +56,7 @@ export const createUpload: Handler = async (call) => {
   const checksum = checksumKindOf(call);
   const id = await buckets.beginUpload(caller, bucket, {
     key,
-    headers: withTags(storedHeadersOf(call), tagsIn(call)),
+    headers: withTags(await givenHeadersOf(call), tagsIn(call)),
     checksum,
   });
   const fields = { Bucket: bucket, Key: key, UploadId: id };

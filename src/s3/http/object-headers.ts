@@ -7,8 +7,6 @@ const metaPrefix = 'x-amz-meta-';
 export const cidHeader = 'x-bellwether-cid';
 /** It has the CID too, unless the user has stored a value of that name. */
 export const cidMetaHeader = `${metaPrefix}cid`;
-/** A CID as this port sends it: of version 1, raw or dag-pb, and in base32. */
-const sentCid = /^baf[ky](?:[a-z2-7]{36,}|[aq]a[a-z2-7]{2,})$/;
 const metaBytesMax = 2048;
 const storedBytesMax = 8192;
 const standardNames = [
@@ -32,8 +30,6 @@ const bytesOfAll = (headers: readonly (readonly [string, string])[]): number =>
 
 export function storedHeadersOf({ headers }: S3Request): StoredHeaders {
   const given = new Map(headers);
-  // A client that copies metadata sends the CID back, also with other bytes or to another key.
-  if (sentCid.test(headers.get(cidMetaHeader) ?? '')) given.delete(cidMetaHeader);
   const codings = headers.get('content-encoding')?.split(',') ?? [];
   const kept = codings.filter((coding) => coding.trim() !== 'aws-chunked');
   given.set('content-encoding', kept.join(',').trim());

@@ -10,7 +10,7 @@ import { conditionFails, noKey } from '../rules.ts';
 import { type Call, dateOf, type Handler, quoted } from './call.ts';
 import { checksumHeaders } from './checksums.ts';
 import { isUnchanged, partCountOf, spanIn } from './conditions.ts';
-import { cidHeader, cidMetaHeader, sentHeadersOf } from './object-headers.ts';
+import { cidHeader, cidMetaHeader, sentHeadersOf, storedHeadersOf } from './object-headers.ts';
 import { unescapedText } from './request.ts';
 
 /** A bucket has no versioning, so the only version of an object is `null`. */
@@ -106,4 +106,17 @@ export async function copySourceOf(call: Call): Promise<CopySource> {
   if (isUnchanged(call, object, 'x-amz-copy-source-'))
     throw conditionFails(`${key} has not changed`);
   return { bucket, object };
+}
+
+/**
+ * The headers to store. A client that keeps an object's metadata sends its CID back, also with new
+ * bytes. That is no value of the user's. `from` is that object, by default the one to be replaced.
+ */
+export async function givenHeadersOf(call: Call, from?: StoredObject): Promise<StoredHeaders> {
+  const { buckets, caller, bucket, key } = call;
+  const headers = storedHeadersOf(call);
+  if (!headers[cidMetaHeader]?.startsWith('b')) return headers;
+  const { [cidMetaHeader]: given, ...others } = headers;
+  const old = from ?? (await buckets.findObject(caller, { bucket, key }))?.object;
+  return old && given === asVersion1(old.content) ? others : headers;
 }

@@ -7,8 +7,7 @@ import { checkBodyBytes } from '../rules.ts';
 import { type Call, dateOf, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
 import { algorithmOf, checksumHeaders, checksumXml } from './checksums.ts';
 import { isFailedCondition, writeConditionsOf } from './conditions.ts';
-import { storedHeadersOf } from './object-headers.ts';
-import { checkVersionId, copySourceOf, storedHeadersIn } from './object-reads.ts';
+import { checkVersionId, copySourceOf, givenHeadersOf, storedHeadersIn } from './object-reads.ts';
 import { digesting, type Payload } from './payload.ts';
 import { tagsIn, tagsOf, withTags } from './tagging.ts';
 import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
@@ -30,7 +29,7 @@ function checkFolderBytes(bytes: number): void {
 export const putObject: Handler = async (call) => {
   const { buckets, caller, bucket, key, payload, signal } = call;
   const bytes = lengthOfBody(payload);
-  const headers = withTags(storedHeadersOf(call), tagsIn(call));
+  const headers = withTags(await givenHeadersOf(call), tagsIn(call));
   const conditions = writeConditionsOf(call);
   const body = payload.open();
   if (key.endsWith('/')) {
@@ -81,10 +80,10 @@ function checkChangesItself(call: Call): void {
 /** The copy links the source's blocks. */
 export const copyObject: Handler = async (call) => {
   const { buckets, caller, bucket, key, signal } = call;
-  const metadata = replaces(call, 'metadata') ? storedHeadersOf(call) : null;
   const tags = replaces(call, 'tagging') ? tagsIn(call) : null;
   const asked = writeConditionsOf(call);
   const { bucket: from, object: source } = await copySourceOf(call);
+  const metadata = replaces(call, 'metadata') ? await givenHeadersOf(call, source) : null;
   const { bytes, type } = source;
   const isFolder = key.endsWith('/');
   const isInPlace = from === bucket && source.key === key;

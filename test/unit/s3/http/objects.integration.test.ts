@@ -147,7 +147,8 @@ test("a user's `cid` is kept, and a CID that a client sends back is not", async 
   const { send } = await open();
   const own = await cidOfFile(Buffer.from('new'));
   const old = await cidOfFile(Buffer.from('old'));
-  for (const given of ['customer-7', '', old]) {
+  for (const given of ['customer-7', '', await cidOfFile(Buffer.from('other')), old]) {
+    await send('PUT /home/a', { body: 'old' });
     await send('PUT /home/a', { body: 'new', headers: { 'x-amz-meta-cid': given } });
     expect((await send('HEAD /home/a')).headers).toMatchObject({
       'x-amz-meta-cid': given === old ? own : given,
