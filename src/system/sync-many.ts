@@ -1,6 +1,6 @@
 /** Makes a folder with very many new files durable. */
-import { statfs } from 'node:fs/promises';
 import { release } from 'node:os';
+import { fileSystemTypeOf } from './disk-space.ts';
 import { syncTree } from './durable-file.ts';
 
 /** ext4, XFS and Btrfs. Others, such as FUSE, may ignore syncfs. */
@@ -10,7 +10,7 @@ async function isSyncfsTrusted(folder: string): Promise<boolean> {
   // An earlier Linux does not report the files that it has failed to write.
   const reportsErrors = release().localeCompare('5.8', 'en', { numeric: true }) >= 0;
   if (process.platform !== 'linux' || !reportsErrors) return false;
-  return trustedTypes.includes((await statfs(folder)).type);
+  return trustedTypes.includes(await fileSystemTypeOf(folder));
 }
 
 /**
