@@ -9,7 +9,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
-import type { Allocate } from '../system/lent-buffers.ts';
+import { type Allocate, createOwnBuffers, lentBytesMin } from '../system/lent-buffers.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
 import type {
   BlockPlace,
@@ -39,7 +39,7 @@ import { fileListing, listFolder, type OnPage } from './formats/list-tree.ts';
 import { createPace } from './formats/pace.ts';
 import { readAhead } from './formats/read-ahead.ts';
 import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
-import { readError, resolvePath } from './formats/resolve-path.ts';
+import { loadEntry, readError, resolvePath } from './formats/resolve-path.ts';
 import { createSortedFolders, type SortedFolders } from './formats/sorted-folders.ts';
 import type { PinTable } from './pins/pin-table.ts';
 import { createStallGuard } from './pins/stall-guard.ts';
@@ -208,6 +208,7 @@ interface Opened {
   readonly cid: CID;
   readonly entry: UnixFSEntry;
   readonly source: Source;
+  readonly load: (cid: CID) => Promise<UnixFSEntry>;
   /** For error messages. */
   readonly shown: string;
 }
@@ -226,7 +227,10 @@ async function entryAt(
   const source = sourceOf(load);
   try {
     const cid = await resolvePath(root, names, load);
-    return { cid, entry: await exporter(asBytes(cid), source), source, shown };
+    // The exporter would copy a raw block.
+    const loadPart = (part: CID): Promise<UnixFSEntry> =>
+      part.code === rawCode ? loadEntry(part, load) : exporter(part, source);
+    return { cid, entry: await loadPart(asBytes(cid)), source, load: loadPart, shown };
   } catch (thrown) {
     throw readError(thrown, shown);
   }
@@ -234,16 +238,14 @@ async function entryAt(
 
 async function* bytesOf(
   deps: ReadDeps,
-  { entry, source, shown }: Opened,
+  { entry, load, shown }: Opened,
   span: Span | undefined,
-  { signal }: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
   if (entry.type === 'directory')
     throw new AgentError('bad-request', `${shown} is a directory; list it and read its files`);
   if (entry.type === 'object')
     throw new AgentError('bad-request', `${shown} is not a file; get it as a CAR`);
   const { offset: start, length } = span ?? { offset: 0, length: sizeOf(entry) };
-  const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source, { signal });
   const share = deps.memory.share();
   try {
     yield* fileBytes(entry, { start, end: start + length }, load, share);
@@ -254,13 +256,39 @@ async function* bytesOf(
   }
 }
 
-/** The file's bytes in order. A directory is refused with `bad-request`. */
+/** Links refer to the buffer of their block, and an inline block to that of its parent. */
+function leafBytesOf(entry: UnixFSEntry): Uint8Array | undefined {
+  if (inlineBytes(entry.cid) !== null) return undefined;
+  if (entry.type === 'raw') return entry.node;
+  return entry.type === 'file' && entry.node.Links.length === 0 ? entry.unixfs.data : undefined;
+}
+
+/**
+ * The file's bytes in order. A directory is refused with `bad-request`. The buffer of each piece
+ * belongs to the caller. That of a large leaf is not a copy, so a read that waits holds no other.
+ */
 export async function* readFile(
   deps: ReadDeps,
   where: FilePart,
   options: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
-  yield* bytesOf(deps, await entryAt(deps, where, options), where.span, options);
+  const { allocate, own } = createOwnBuffers(options.allocate);
+  const loadBlock = createLoader(deps, parseCid(where.cid, 'cid'), { ...options, allocate });
+  const opened = await entryAt(deps, where, options, (cid) => loadBlock(cid).then(own));
+  const leafBuffers = new WeakSet<ArrayBufferLike>();
+
+  function noteLeaf(entry: UnixFSEntry): UnixFSEntry {
+    const bytes = leafBytesOf(entry);
+    if (bytes !== undefined) leafBuffers.add(bytes.buffer);
+    return entry;
+  }
+
+  noteLeaf(opened.entry);
+  const load: Opened['load'] = (cid) => opened.load(cid).then(noteLeaf);
+  for await (const piece of bytesOf(deps, { ...opened, load }, where.span)) {
+    const isOwn = piece.length >= lentBytesMin && leafBuffers.has(piece.buffer);
+    yield isOwn ? piece : new Uint8Array(piece);
+  }
 }
 
 /** See `ContentReads.peek`. */
@@ -280,7 +308,7 @@ export async function peekFile(
   if (opened.entry.type === 'directory' || opened.entry.type === 'object') return null;
   const file = { ...fileListing('', opened.entry), cid: cidText(opened.cid) };
   if (file.bytes > peekBytesMax) return { file, content: null };
-  return { file, content: new Uint8Array(await buffer(bytesOf(deps, opened, undefined, options))) };
+  return { file, content: new Uint8Array(await buffer(bytesOf(deps, opened, undefined))) };
 }
 
 /** Each file in one piece. A listed size may be a false claim, so it also bounds the read. */
@@ -296,7 +324,7 @@ export async function* readEach(
 
   async function readDag({ cid, bytes }: ListedFile): Promise<Uint8Array> {
     const opened = await entryAt(deps, { cid, path: '' }, options, load);
-    return buffer(bytesOf(deps, opened, { offset: 0, length: bytes + 1 }, options));
+    return buffer(bytesOf(deps, opened, { offset: 0, length: bytes + 1 }));
   }
 
   async function read(file: ListedFile): Promise<Uint8Array> {

@@ -35,6 +35,30 @@ export function createSpares(): Spares {
   };
 }
 
+export interface OwnBuffers {
+  readonly allocate: Allocate;
+  /** Copies a large block unless it was read into a buffer from `allocate`. */
+  own(block: Uint8Array): Uint8Array;
+}
+
+/** For one read. Other blocks may be shared with another read, or with a pending disk write. */
+export function createOwnBuffers(take: Allocate = (bytes) => new ArrayBuffer(bytes)): OwnBuffers {
+  const taken = new WeakSet<ArrayBufferLike>();
+  return {
+    allocate: (bytes) => {
+      const buffer = take(bytes);
+      taken.add(buffer);
+      return buffer;
+    },
+    own: (block) => {
+      if (block.length < lentBytesMin || taken.has(block.buffer)) return block;
+      const copy = new Uint8Array(take(block.length));
+      copy.set(block);
+      return copy;
+    },
+  };
+}
+
 const lenders = new WeakMap<ArrayBufferLike, () => void>();
 
 /** Marks a buffer that only its one receiver refers to. */

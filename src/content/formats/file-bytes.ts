@@ -6,6 +6,7 @@
  */
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { cidText } from './cid-text.ts';
 import { aheadBlockBytes, mustResize, type ReadShare } from './read-memory.ts';
@@ -13,6 +14,10 @@ import { aheadBlockBytes, mustResize, type ReadShare } from './read-memory.ts';
 const readAhead = 12;
 /** Nodes that were read ahead wait while the blocks below an earlier one are read. */
 const aheadMax = 2 * readAhead;
+/** A reader that keeps a piece for this long leaves the memory for reading ahead to faster ones. */
+const slowMs: Ms = 500;
+/** It counts as slow for this many pieces, because a socket takes several at once. */
+const slowPieces = 4;
 /** Parts that wait for their turn count towards the shared memory beyond this number. */
 const freeParts = 8192;
 const partBytes = 512;
@@ -69,6 +74,7 @@ export async function* fileBytes(
     { at: 0, bytes: sizeOf(file), cid: file.cid, loading: Promise.resolve(file) },
   ];
   let ahead = 1;
+  let slowLeft = 0;
   let blocksLeft = freeBlocks;
   const partsBytes = (): number => Math.max(0, parts.length - freeParts) * partBytes;
   for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
@@ -89,7 +95,7 @@ export async function* fileBytes(
       if (child.at < end && child.at + child.bytes > start && child.bytes > 0) parts.push(child);
     mustResize(share, partsBytes() + ahead * aheadBlockBytes);
     // Blocks arrive in request order, and the top of the stack is needed next.
-    for (const soon of parts.slice(-readAhead).reverse()) {
+    for (const soon of slowLeft > 0 ? [] : parts.slice(-readAhead).reverse()) {
       if (soon.loading !== undefined) continue;
       if (ahead >= aheadMax || !share.resize(partsBytes() + (ahead + 1) * aheadBlockBytes)) break;
       ahead += 1;
@@ -98,6 +104,9 @@ export async function* fileBytes(
     }
     const wanted = own.subarray(Math.max(0, start - part.at), Math.max(0, end - part.at));
     blocksLeft += wanted.length / bytesPerBlockMin;
-    if (wanted.length > 0) yield wanted;
+    if (wanted.length === 0) continue;
+    const yieldedMs = performance.now();
+    yield wanted;
+    slowLeft = performance.now() - yieldedMs > slowMs ? slowPieces : Math.max(0, slowLeft - 1);
   }
 }

@@ -19,7 +19,7 @@ import {
 } from '../../system/call-protocol.ts';
 import { type CallContext, createCallServer } from '../../system/call-server.ts';
 import { createCaller } from '../../system/caller.ts';
-import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
+import { createOwnBuffers, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
 import type { AddEntry, MemberFacts, PinStatus } from '../api.ts';
 import { openContentService } from '../content-service.ts';
@@ -28,7 +28,13 @@ import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { storeError } from '../stores/store-error.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
-import { createPartReader, createPartWriter, entriesFrom, partBytesMax } from './part-stream.ts';
+import {
+  createPartReader,
+  createPartWriter,
+  entriesFrom,
+  type PartWriter,
+  partBytesMax,
+} from './part-stream.ts';
 import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
@@ -116,7 +122,7 @@ function onRefused(last: RefusedPeer): void {
 /** Runs `work` until it ends or fails, or the reader closes the port. */
 async function sendFrom(
   stream: MessagePort,
-  work: (send: (bytes: Uint8Array) => Promise<void>, signal: AbortSignal) => Promise<void>,
+  work: (writer: PartWriter, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const abort = new AbortController();
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
@@ -125,30 +131,30 @@ async function sendFrom(
     onProgress: () => undefined,
     windowBytes: partBytesMax,
   });
-  async function send(bytes: Uint8Array): Promise<void> {
-    await writer.ready();
-    // Copy the bytes: sending transfers the buffer, and a pending disk write may still need it.
-    await writer.write({
-      path: null,
-      isDirectory: false,
-      last: false,
-      bytes: new Uint8Array(bytes),
-    });
-  }
   try {
-    await work(send, abort.signal);
+    await work(writer, abort.signal);
     writer.end();
   } catch (thrown) {
     writer.fail(explained(thrown));
   }
 }
 
+const handOver = (writer: PartWriter, bytes: Uint8Array): Promise<void> =>
+  writer.write({ path: null, isDirectory: false, last: false, bytes });
+
+/** Sending transfers the buffer, and a pending disk write may still need this one. */
+async function sendCopy(writer: PartWriter, bytes: Uint8Array): Promise<void> {
+  await writer.ready();
+  await handOver(writer, new Uint8Array(bytes));
+}
+
 /** Serves a read of the service through a port. */
 const sendingBytes =
   <Subject>(read: (subject: Subject, options: ReadOptions) => AsyncIterable<Uint8Array>) =>
   (subject: Subject, timeoutMs: Ms | undefined, stream: MessagePort): Promise<void> =>
-    sendFrom(stream, async (send, signal) => {
-      for await (const bytes of swept(read(subject, { timeoutMs, signal }))) await send(bytes);
+    sendFrom(stream, async (writer, signal) => {
+      for await (const bytes of swept(read(subject, { timeoutMs, signal })))
+        await sendCopy(writer, bytes);
     });
 
 /** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
@@ -175,21 +181,6 @@ async function importFrom<T>(
 
 const spares = createSpares();
 
-/** Reads a block. A large one is in a buffer that nothing else here refers to. */
-async function ownBlock(read: (allocate: Allocate) => Promise<Uint8Array>): Promise<Uint8Array> {
-  const taken = new Set<ArrayBufferLike>();
-  const block = await read((bytes) => {
-    const buffer = spares.take(bytes);
-    taken.add(buffer);
-    return buffer;
-  });
-  if (block.length < lentBytesMin || taken.has(block.buffer)) return block;
-  // The block was fetched, or a pending disk write still needs it.
-  const copy = new Uint8Array(spares.take(block.length));
-  copy.set(block);
-  return copy;
-}
-
 function handlersOf(service: ContentService): Operations & ThisType<CallContext> {
   return {
     ...service,
@@ -201,23 +192,32 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
       ),
     async block(where, timeoutMs) {
       const { signal } = this;
-      const block = await ownBlock((allocate) =>
-        service.block(where, { timeoutMs, signal, allocate }),
-      );
+      const { allocate, own } = createOwnBuffers(spares.take);
+      const block = own(await service.block(where, { timeoutMs, signal, allocate }));
       if (block.length >= lentBytesMin) this.transfer.push(block.buffer as ArrayBuffer);
       return block;
     },
     reuse: spares.put,
     answers: agent.receive,
     peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
-    cat: sendingBytes(service.cat),
+    cat: (where, timeoutMs, stream) =>
+      sendFrom(stream, async (writer, signal) => {
+        const pieces = service.cat(where, { timeoutMs, signal, allocate: spares.take });
+        for await (const piece of swept(pieces)) {
+          await handOver(writer, piece);
+          // The next piece would wait here for as long as a slow reader likes.
+          await writer.ready();
+        }
+      }),
     catEach: sendingBytes(service.catEach),
     blockBatch: sendingBytes(service.blockBatch),
     car: sendingBytes(service.car),
     exportCar: sendingBytes(service.exportCar),
     ls: (where, timeoutMs, stream) =>
-      sendFrom(stream, (send, signal) =>
-        service.ls(where, { timeoutMs, signal }, (page) => send(Buffer.from(JSON.stringify(page)))),
+      sendFrom(stream, (writer, signal) =>
+        service.ls(where, { timeoutMs, signal }, (page) =>
+          sendCopy(writer, Buffer.from(JSON.stringify(page))),
+        ),
       ),
     unpin: async (cid) => {
       await service.unpin(cid);

@@ -101,8 +101,8 @@ type Opened = Pick<PromiseWithResolvers<Provider>, 'resolve' | 'reject'>;
 
 type Answer = ReturnType<typeof createCallServer>;
 
-async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
-  const reader = createPartReader(port);
+async function* bytesFrom(port: MessagePort, countsLast: boolean): AsyncGenerator<Uint8Array> {
+  const reader = createPartReader(port, { countsLast });
   try {
     for (let part = await reader.next(); part !== null; part = await reader.next())
       if (part.bytes !== null) yield part.bytes;
@@ -343,12 +343,17 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       return thrown;
     });
     try {
-      yield* bytesFrom(port1);
+      yield* bytesFrom(port1, name === 'cat');
     } catch (thrown) {
       throw (await Promise.race([failed, null])) ?? thrown;
     } finally {
       signal?.removeEventListener('abort', cancel);
     }
+  }
+
+  function lendBufferOf(bytes: Uint8Array): void {
+    const buffer = bytes.buffer as ArrayBuffer;
+    lend(buffer, () => void call('reuse', [buffer], [buffer]).catch(() => undefined));
   }
 
   function pin(cid: CidText): void {
@@ -444,13 +449,17 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     unclaimAdded,
     block: async (where, how) => {
       const block = await call('block', [where, how?.timeoutMs]);
-      const buffer = block.buffer as ArrayBuffer;
       // What is decoded from another codec, such as a link, goes on referring to the buffer.
       if (block.length >= lentBytesMin && parseCid(where.cid, 'cid').code === rawCode)
-        lend(buffer, () => void call('reuse', [buffer], [buffer]).catch(() => undefined));
+        lendBufferOf(block);
       return block;
     },
-    cat: (cid, path, how) => received('cat', { cid, path, span: how?.span }, how),
+    async *cat(cid, path, how) {
+      for await (const piece of received('cat', { cid, path, span: how?.span }, how)) {
+        if (piece.length >= lentBytesMin) lendBufferOf(piece);
+        yield piece;
+      }
+    },
     peek: (cid, path, how) => endOfTurn().then(() => call('peek', [{ cid, path }, how?.timeoutMs])),
     catEach: (files, how) => received('catEach', files, how),
     blockBatch: (wanted, how) => received('blockBatch', wanted, how),

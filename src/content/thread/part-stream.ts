@@ -38,7 +38,7 @@ type ToWriter =
   | { readonly type: 'credit'; readonly bytes: number }
   | { readonly type: 'progress'; readonly bytes: number };
 
-const costOf = (part: Part): number => partCostBytes + (part.bytes?.length ?? 0);
+const costOf = (part: Part): number => partCostBytes + (part.bytes?.buffer.byteLength ?? 0);
 
 export interface PartWriter {
   /** Waits for credit. Throws `stopped` if the reader has closed the port. */
@@ -103,9 +103,13 @@ export interface PartReader {
   close(): void;
 }
 
-/** The reader; a port that closes early is an error with code `stopped`. */
-export function createPartReader(port: MessagePort): PartReader {
+/**
+ * The reader; a port that closes early is an error with code `stopped`. With `countsLast`, a part
+ * stays in the window until the next is asked for.
+ */
+export function createPartReader(port: MessagePort, { countsLast = false } = {}): PartReader {
   const queue: ToReader[] = [];
+  let owedBytes = 0;
   let closed = false;
   let wake: (() => void) | null = null;
 
@@ -118,7 +122,13 @@ export function createPartReader(port: MessagePort): PartReader {
     wake?.();
   });
 
+  function grant(): void {
+    if (owedBytes > 0) port.postMessage({ type: 'credit', bytes: owedBytes } satisfies ToWriter);
+    owedBytes = 0;
+  }
+
   async function next(): Promise<Part | null> {
+    grant();
     while (queue.length === 0 && !closed) {
       await new Promise<void>((resolve) => {
         wake = resolve;
@@ -129,7 +139,8 @@ export function createPartReader(port: MessagePort): PartReader {
     if (message === undefined) throw new AgentError('stopped', 'the stream was cut');
     if (message.type === 'end') return null;
     if (message.type === 'error') throw deserializeError(message.error);
-    port.postMessage({ type: 'credit', bytes: costOf(message.part) } satisfies ToWriter);
+    owedBytes = costOf(message.part);
+    if (!countsLast) grant();
     return message.part;
   }
 

@@ -27,6 +27,7 @@ export function sendBlock(found: Found, format: Format = 'raw'): Promise<unknown
   return unlessCached(found, etag, async () => {
     const block = await blocks.load(target);
     found.reader.reserve(block.length);
+    found.reader.reserveBlock(block.length);
     blocks.rememberLinks(target, block);
     nameAs(found, ending === 'json' ? 'inline' : 'attachment', `${target}.${ending}`);
     const type = formatTypes[format];
@@ -78,7 +79,7 @@ export async function sendCar(found: Found): Promise<unknown> {
   const variant = [urlPathOf(`/ipfs/${start}`, names), 'car', scope, ...(bytes ?? []), dups];
   if (order !== 'dfs') variant.push(order);
   return unlessCached(found, `W/"${variant.join('.')}"`, async () => {
-    found.reader.reserve(scope === 'block' ? smallBytes : Infinity);
+    found.reader.reservePipe(scope === 'block' ? smallBytes : Infinity);
     const wanted = { scope, bytes, hasDuplicates: dups === 'y' };
     const car = carStream(found.blocks.load, found, wanted, found.reader.share);
     const body = request.method === 'HEAD' ? undefined : await started(car);

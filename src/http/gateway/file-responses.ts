@@ -5,7 +5,7 @@ import type { Span } from '../../content/api.ts';
 import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
-import { collected, givingBack, sendBytes, started } from '../server/byte-range.ts';
+import { collected, sendBytes, started } from '../server/byte-range.ts';
 import { isPlainName, linkTargetOf, tarOf, zipOf } from './archives.ts';
 import { encodingFor } from './compression.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
@@ -65,8 +65,7 @@ export async function sendFile(found: Found, file: Entry, name: string): Promise
     if (!isStandIn && (query.filename || query.download === 'true'))
       nameAs(found, 'inline', name || `${file.cid}`);
     const small = encoding && (await site?.compressor({ cid: file.cid, size, read }, encoding));
-    if (!small)
-      return sendBytes(found, { etag, type, size }, read, givingBack(found.reader.signal));
+    if (!small) return sendBytes(found, { etag, type, size }, read);
     reply.header('content-encoding', encoding).header('content-length', small.length);
     return reply.header('content-type', type).send(request.method === 'HEAD' ? undefined : small);
   });
@@ -119,7 +118,7 @@ function ownNameOf({ names, mount, target }: Found): string {
 export function sendZip(found: Found): Promise<unknown> {
   const { request, reply, target, reader, blocks } = found;
   return unlessCached(found, `W/"${target}.zip"`, async () => {
-    reader.reserve(Infinity);
+    reader.reservePipe();
     const name = ownNameOf(found);
     const archive = zipOf(target, blocks.load, reader, name);
     const body = request.method === 'HEAD' ? undefined : await started(archive);
@@ -131,7 +130,7 @@ export function sendZip(found: Found): Promise<unknown> {
 export function sendTar(found: Found): Promise<unknown> {
   const { request, reply, target, reader, blocks } = found;
   return unlessCached(found, `W/"${target}.x-tar"`, async () => {
-    reader.reserve(Infinity);
+    reader.reservePipe();
     const archive = tarOf(target, blocks.load, reader.share);
     const body = request.method === 'HEAD' ? undefined : await started(archive);
     nameAs(found, 'attachment', `${isShare(found) ? ownNameOf(found) : target}.tar`);

@@ -32,7 +32,7 @@ async function sendAt(found: Found, names: readonly string[], status = 200): Pro
   if (file === null) return null;
   const name = names.at(-1) ?? '';
   if (status === 200) return answered(sendFile({ ...found, target: file.cid }, file, name));
-  found.reader.reserve(sizeOf(file));
+  found.reader.reservePipe(sizeOf(file));
   const type = await typeOf(found, file, name);
   const body = request.method === 'HEAD' ? undefined : await started(bytesOf(found, file));
   reply.header('etag', `"${file.cid}"`).header('cache-control', mount.pageCacheControl);

@@ -114,6 +114,7 @@ export function sendPage(found: Found, etag: string, render: () => Promise<strin
   const send = async (): Promise<unknown> => {
     const page = await render();
     found.reader.reserve(page.length);
+    found.reader.reserveBlock(page.length);
     return found.reply.type('text/html').send(page);
   };
   return unlessCached(found, etag, send, found.mount.pageCacheControl);

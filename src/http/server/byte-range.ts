@@ -1,12 +1,13 @@
 /** Sends a file's bytes, or the ranges of them that a request names. */
 import { once } from 'node:events';
-import type { OutgoingHttpHeaders } from 'node:http';
+import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import type { Span } from '../../content/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { giveBack, isLent } from '../../system/lent-buffers.ts';
 import { contentRangeOf, multipartOf, spansOf } from './ranges.ts';
+import { type Reader, readerOf } from './readers.ts';
 import type { Exchange } from './route.ts';
 
 const sliceBytes = 256 * 1024;
@@ -38,49 +39,66 @@ export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buff
   return Buffer.concat(chunks);
 }
 
-type Send = (reply: FastifyReply) => unknown;
+/** Begins to read a body, and returns the function that sends it once the headers are set. */
+type OpenBody = (reply: FastifyReply, source: AsyncIterable<Uint8Array>) => Promise<() => unknown>;
 
-/** Begins to read a long body, and returns the function that sends it. */
-export type OpenBody = (source: AsyncIterable<Uint8Array>) => Promise<Send>;
-
-const inOnePiece: OpenBody = async (source) => {
+const inOnePiece: OpenBody = async (reply, source) => {
   const bytes = await collected(source);
-  return (reply) => reply.send(bytes);
+  return () => reply.send(bytes);
 };
 
-const piped: OpenBody = async (source) => {
+const piped: OpenBody = async (reply, source) => {
+  readerOf(reply.raw).reservePipe();
   const bytes = await started(source);
-  return (reply) => reply.send(bytes);
+  return () => reply.send(bytes);
 };
 
 /**
- * For a source that yields each block once. Unlike a pipe, it learns when the socket is done with a
- * block, and gives its buffer back then. `closed` is aborted when the response closes.
+ * Resolves when the socket has room again, and gives the block's buffer back once it is sent. Each
+ * slice that drains shows that a slow client has not stalled.
  */
-export const givingBack =
-  (closed: AbortSignal): OpenBody =>
-  async (source) => {
-    const blocks = swept(source, isLent);
-    let next = await blocks.next();
-    return async (reply) => {
-      const { raw: response } = reply.hijack();
-      try {
-        response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
-        for (; next.done !== true; next = await blocks.next()) {
-          const block = next.value;
-          const hasRoom = response.write(block, (error) => {
-            if (!error && !closed.aborted) giveBack(block);
-          });
-          if (!hasRoom) await once(response, 'drain', { signal: closed });
-        }
-        response.end();
-      } catch {
-        // The status is sent, so only a cut tells the client that the body is incomplete.
-        response.destroy();
-        await blocks.return(undefined);
-      }
-    };
+async function writeBlock(
+  response: ServerResponse,
+  block: Uint8Array,
+  { signal }: Reader,
+): Promise<void> {
+  const { length } = block;
+  for (let at = 0; at < length; at += sliceBytes) {
+    const hasRoom = response.write(block.subarray(at, at + sliceBytes), (error) => {
+      if (at + sliceBytes >= length && !error && !signal.aborted) giveBack(block);
+    });
+    if (!hasRoom) await once(response, 'drain', { signal });
+  }
+}
+
+/**
+ * For an admitted reader whose source yields each block once. Unlike a pipe, it asks for a block
+ * only when the socket is done with the last, so a slow client holds one block and leaves no garbage.
+ */
+export const blockByBlock: OpenBody = async (reply, source) => {
+  const { raw: response } = reply;
+  async function* reserved(): AsyncGenerator<Uint8Array> {
+    for await (const block of swept(source, isLent)) {
+      readerOf(response).reserveBlock(block.length);
+      yield block;
+    }
+  }
+  const blocks = reserved();
+  let next = await blocks.next();
+  return async () => {
+    reply.hijack();
+    try {
+      response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
+      for (; next.done !== true; next = await blocks.next())
+        await writeBlock(response, next.value, readerOf(response));
+      response.end();
+    } catch {
+      // The status is sent, so only a cut tells the client that the body is incomplete.
+      response.destroy();
+      await blocks.return(undefined);
+    }
   };
+};
 
 /** Answers with the file, or with the parts of it that the request names. */
 export async function sendBytes(
@@ -88,7 +106,6 @@ export async function sendBytes(
   { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
   /** The whole file, or a way to read it. */
   read: Uint8Array | ((span?: Span) => AsyncIterable<Uint8Array>),
-  openLong: OpenBody = piped,
 ): Promise<unknown> {
   const { request, reply } = exchange;
   const spans = spansOf(exchange, etag, size);
@@ -104,19 +121,21 @@ export async function sendBytes(
         ? [read.subarray(part.offset, part.offset + part.length)]
         : read(part),
     );
-    // Two ranges may lie in one block, so `openLong` must not give its buffer back.
-    const sendParts = await (body.length <= sliceBytes ? inOnePiece : piped)(body.bytes);
-    return sendParts(describe(body).code(206));
+    // Two ranges may lie in one block, so its buffer must not be given back.
+    const sendParts = await (body.length <= sliceBytes ? inOnePiece : piped)(reply, body.bytes);
+    describe(body).code(206);
+    return sendParts();
   }
   const [span] = spans;
   // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
-  const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : openLong;
-  let send: Send;
+  const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : blockByBlock;
+  let send: () => unknown;
   if (request.method === 'HEAD') send = () => reply.send();
   else if (read instanceof Uint8Array) {
     const { offset = 0, length = size } = span ?? {};
     send = () => reply.send(Buffer.from(read.buffer, read.byteOffset + offset, length));
-  } else send = await open(read(span));
+  } else send = await open(reply, read(span));
   if (span) reply.code(206).header('content-range', contentRangeOf(span, size));
-  return send(describe({ type, length: span?.length ?? size }));
+  describe({ type, length: span?.length ?? size });
+  return send();
 }

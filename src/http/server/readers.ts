@@ -1,11 +1,12 @@
 /**
- * Admits the requests that read content. They share one budget, because every download holds a few
- * blocks in buffers for as long as its client likes. A request beyond the budget is refused at once
+ * Admits the requests that read content. They share one budget, because every download holds a
+ * block or more for as long as its client likes. A request beyond the budget is refused at once
  * with 503, unless a download can be ended in its place: one that has stalled, or one of a client
  * that has more than its share.
  */
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
+import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { createReadMemory, type ReadShare } from '../../content/formats/read-memory.ts';
@@ -23,15 +24,21 @@ export interface ReadBudget {
 }
 
 const apiBudget: ReadBudget = {
-  readersMax: 256,
-  bytesMax: 128 * mebibyte,
-  largeBytesMax: 96 * mebibyte,
+  readersMax: 512,
+  bytesMax: 248 * mebibyte,
+  largeBytesMax: 224 * mebibyte,
 };
-/** A stream buffers at most this much, however long it is. */
-const streamBytesMax = 4 * mebibyte;
-const listedEntryBytes = 512;
+/** A file's download holds one block. What it reads ahead comes from `ReadMemory`. */
+const usualBlockBytes = mebibyte;
+const streamStateBytes = 32 * 1024;
+/** It also keeps the decoded links of the node above that block. */
+const linkBytes = 512;
+const linksMax = 1024;
+/** A pipe buffers at most this much, however long its body is. */
+const pipeBytesMax = 4 * mebibyte;
+const listedEntryBytes = 1024;
 /** So one listing of any size fits, and a second one as large does not. */
-const listingBytesMax = 64 * mebibyte;
+const listingBytesMax = 176 * mebibyte;
 const stalledMs: Ms = 30_000;
 /** Every response ends with it, and a stack trace for each would be costly. */
 const gone = new AgentError('stopped', 'the client has left');
@@ -40,8 +47,12 @@ export interface Reader {
   /** Aborted when the response has ended or the client has left. */
   readonly signal: AbortSignal;
   readonly share: ReadShare;
-  /** Reserves the buffers for a body of this size. Throws `overloaded`. */
+  /** Reserves room for a body that is sent whole, or block by block. Throws `overloaded`. */
   reserve(bodyBytes: number): void;
+  /** Reserves more if this block is larger than the usual ones. Throws `overloaded`. */
+  reserveBlock(blockBytes: number): void;
+  /** Reserves the buffers of a piped body, such as an archive. Throws `overloaded`. */
+  reservePipe(bodyBytes?: number): void;
   /** Reserves this many bytes beside the buffers. Throws `overloaded`. */
   reserveMore(bytes: number): void;
   /** Reserves room for a listing that has grown to this many entries. Throws `overloaded`. */
@@ -62,6 +73,18 @@ interface Admitted {
 /** Over HTTP/2 it is the response's stream that waits for the client. */
 const isBlocked = (response: ServerResponse & { readonly stream?: Writable }): boolean =>
   (response.stream ?? response).writableNeedDrain;
+
+function heldBytesOf(bodyBytes: number): number {
+  if (bodyBytes <= usualBlockBytes) return bodyBytes;
+  const links = Math.min(Math.ceil(bodyBytes / usualBlockBytes), linksMax);
+  return usualBlockBytes + streamStateBytes + links * linkBytes;
+}
+
+const byResponse = new WeakMap<ServerResponse, Reader>();
+
+/** The reader of a response that was admitted. */
+export const readerOf = (response: ServerResponse): Reader =>
+  present(byResponse.get(response), 'the reader of a response');
 
 /** What a reader takes of a limit. */
 type Use = (reader: Admitted) => number;
@@ -133,6 +156,7 @@ export function createReaders(
       own.movedMs = nowMs();
     });
     let listingBytes = 0;
+    let largestBlockBytes = usualBlockBytes;
 
     /** A refusal frees the reader's bytes at once, so one of several listings gets through. */
     function take(bytes: number): void {
@@ -140,7 +164,7 @@ export function createReaders(
       try {
         makeRoom(
           () => usedBytes + bytes <= limit,
-          () => overShare(admitted, (reader) => reader.bytes, client, bytes),
+          () => overShare(admitted, (other) => other.bytes, client, bytes),
         );
       } catch (thrown) {
         usedBytes -= own.bytes;
@@ -152,12 +176,22 @@ export function createReaders(
       own.movedMs = nowMs();
     }
 
-    return {
+    const reader: Reader = {
       signal: ended.signal,
       share,
       reserve: (bodyBytes) => {
         ended.signal.throwIfAborted();
-        if (request.method !== 'HEAD') take(Math.min(bodyBytes, streamBytesMax));
+        if (request.method !== 'HEAD') take(heldBytesOf(bodyBytes));
+      },
+      reserveBlock: (blockBytes) => {
+        ended.signal.throwIfAborted();
+        if (blockBytes <= largestBlockBytes) return;
+        take(blockBytes - largestBlockBytes);
+        largestBlockBytes = blockBytes;
+      },
+      reservePipe: (bodyBytes = Infinity) => {
+        ended.signal.throwIfAborted();
+        if (request.method !== 'HEAD') take(Math.min(bodyBytes, pipeBytesMax));
       },
       reserveMore: (bytes) => {
         ended.signal.throwIfAborted();
@@ -170,6 +204,8 @@ export function createReaders(
         listingBytes = bytes;
       },
     };
+    byResponse.set(response, reader);
+    return reader;
   };
 }
 

@@ -288,14 +288,16 @@ async function get(
     ? [peeked.file]
     : await agent.reads.ls(cid, path, { signal: reader.signal, onGrown: reader.reserveListing });
   const bodyBytes = isList ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
-  reader.reserve(bodyBytes);
+  const [only] = items;
+  const isFile = items.length === 1 && only?.path === '' && only.type === 'file';
+  if (isFile) reader.reserve(bodyBytes);
+  else reader.reservePipe(bodyBytes);
   const listing: Sent<'ContentListing'> = { cid, path, items };
   if (isList && items.length <= pageEntries) return listing;
   if (isList)
     return reply.type(jsonType).send(Readable.from(inPages(listing), { objectMode: false }));
   guard(exchange);
-  const [only] = items;
-  if (items.length === 1 && only?.path === '' && only.type === 'file') {
+  if (isFile) {
     const { mode, mtime } = only.attributes ?? {};
     if (mode !== undefined) reply.header(attributeHeaders.mode, mode.toString(8));
     if (mtime !== undefined) reply.header(attributeHeaders.mtime, mtime);

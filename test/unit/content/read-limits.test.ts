@@ -1,5 +1,5 @@
 /** The work and the memory of a read are bounded, whatever the shape of its DAG. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
 import { createReadMemory } from '../../../src/content/formats/read-memory.ts';
@@ -125,4 +125,34 @@ test('stalled readers share one budget for reading ahead, and others still finis
   expect(await readAll(cat())).toHaveLength(20);
   for (const reader of readers) await reader.return(undefined);
   expect((await stall(1)).ahead).toBe(12);
+});
+
+test('a slow reader stops reading ahead, until it is fast again', async () => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const { cat, loads } = open([fileBlock(Array(40).fill(leaf), 1), leaf], Infinity);
+  const reader = cat();
+  let taken = 0;
+  async function aheadAfter(pieces: number, eachMs: number): Promise<number> {
+    for (const end = taken + pieces; taken < end; taken++) {
+      clock.mockReturnValue(performance.now() + eachMs);
+      await reader.next();
+    }
+    await new Promise(setImmediate);
+    return loads() - 1 - taken;
+  }
+  expect(await aheadAfter(15, 10_000)).toBe(0);
+  expect(await aheadAfter(5, 0)).toBe(12);
+});
+
+test('the pieces of a file can be handed over, although its blocks are shared', async () => {
+  const text = 'x'.repeat(200_000);
+  const big = rawBlock(text);
+  const pieces: string[] = [];
+  for await (const piece of open([fileBlock([big, big], text.length), big], 3).cat()) {
+    const moved = structuredClone(piece, { transfer: [piece.buffer as ArrayBuffer] });
+    pieces.push(Buffer.from(moved).toString());
+  }
+  expect(pieces).toEqual([text, text]);
+  expect(big.bytes).toHaveLength(text.length);
 });

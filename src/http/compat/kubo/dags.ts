@@ -25,7 +25,7 @@ const formatCharactersMax = 1024;
 /** Admits a walk to the budget of all downloads. The signal aborts when the client leaves. */
 export function admitWalk(agent: object, call: Call): AbortSignal {
   const reader = readersOf(agent)(call);
-  reader.reserve(Number.POSITIVE_INFINITY);
+  reader.reservePipe();
   return reader.signal;
 }
 
@@ -98,7 +98,7 @@ async function stat(agent: Deps, call: Call): Promise<object> {
 
 async function exportDag(agent: Deps, call: Call) {
   const reader = readersOf(agent)(call);
-  reader.reserve(Number.POSITIVE_INFINITY);
+  reader.reservePipe();
   const { cid, load } = await targetOf(agent, call.args.join());
   const scope = { scope: 'all', bytes: null, hasDuplicates: false } as const;
   const car = carStream(load, { target: cid, proof: [] }, scope, reader.share);

@@ -8,6 +8,7 @@ import { childrenOf, sourceOf } from '../../../content/formats/folder-entries.ts
 import { treeOf } from '../../../content/formats/hash-only.ts';
 import { type Entry, loadEntry } from '../../../content/formats/resolve-path.ts';
 import { linkTargetOf } from '../../gateway/archives.ts';
+import { blockByBlock } from '../../server/byte-range.ts';
 import { readersOf } from '../../server/readers.ts';
 import { goModes } from '../go-attributes.ts';
 import { off } from '../options.ts';
@@ -115,7 +116,9 @@ async function read(agent: MfsDeps, call: Call) {
   async function* bytes(): AsyncGenerator<Uint8Array> {
     if (length > 0) yield* agent.reads.cat(cidText(node.cid), '', { span: { offset, length } });
   }
-  return sendPieces(call.reply, bytes(), byteHeaders);
+  const send = await blockByBlock(call.reply, bytes());
+  call.reply.headers(byteHeaders);
+  return send();
 }
 
 /** Every edit is durable when it is answered, so this only reads. */

@@ -11,6 +11,7 @@ import { treeOf } from '../../../content/formats/hash-only.ts';
 import { loadEntry, readError } from '../../../content/formats/resolve-path.ts';
 import type { Agent } from '../../agent.ts';
 import { isPlainName, tarOf } from '../../gateway/archives.ts';
+import { blockByBlock } from '../../server/byte-range.ts';
 import { readersOf } from '../../server/readers.ts';
 import { listedAttributes } from '../go-attributes.ts';
 import { malformed, type Options } from '../options.ts';
@@ -60,7 +61,9 @@ async function cat(agent: Deps, call: Call) {
   async function* bytes(): AsyncGenerator<Uint8Array> {
     for (const { cid, ...span } of spans) yield* agent.reads.cat(cid, '', { span });
   }
-  return sendPieces(call.reply, bytes(), { ...byteHeaders, 'x-content-length': total });
+  const send = await blockByBlock(call.reply, bytes());
+  call.reply.headers({ ...byteHeaders, 'x-content-length': total });
+  return send();
 }
 
 async function linkJson(name: string, cid: CID, bytes: number | undefined, load?: BlockLoader) {
@@ -122,7 +125,7 @@ async function get(agent: Deps, call: Call) {
   if (compresses && level !== -1 && (level < 1 || level > 9))
     throw malformed('compression level must be between 1 and 9');
   const reader = readersOf(agent)(call);
-  reader.reserve(Number.POSITIVE_INFINITY);
+  reader.reservePipe();
   const path = call.args.join();
   const { cid, entry, load } = await entryAt(agent, path);
   const isBare = compresses && !options.flag('archive');

@@ -37,6 +37,25 @@ test('the writer waits when the reader does not read, and goes on when it does',
   port1.close();
 });
 
+test('a part that the reader still holds can count towards the window', async () => {
+  const { port1, port2 } = new MessageChannel();
+  const heard = Promise.withResolvers<number>();
+  const writer = createPartWriter(port1, { onProgress: heard.resolve, windowBytes: partBytesMax });
+  const reader = createPartReader(port2, { countsLast: true });
+  await writer.write(part(partBytesMax));
+  const second = part(1);
+  const writing = writer.write(second);
+  await reader.next();
+  // Any credit arrives before this message.
+  reader.progress(0);
+  await heard.promise;
+  await new Promise(setImmediate);
+  expect(second.bytes).toHaveLength(1);
+  expect((await reader.next())?.bytes).toHaveLength(1);
+  await writing;
+  port1.close();
+});
+
 test('empty parts cost credit as well', async () => {
   const { writer, port1 } = openStream();
   let written = 0;

@@ -13,6 +13,8 @@ import {
 import type { Exchange } from '../../../../src/http/server/route.ts';
 
 const large = 2 ** 30;
+/** Six large downloads fit. */
+const tight = { readersMax: 100, bytesMax: Infinity, largeBytesMax: 10 * 2 ** 20 };
 
 async function serve(budget?: ReadBudget) {
   const clock = { nowMs: 0 };
@@ -48,22 +50,33 @@ async function serve(budget?: ReadBudget) {
 
 test('large downloads leave room for small ones, and both are limited', async () => {
   const { countAdmitted } = await serve();
-  expect(await countAdmitted(40, large)).toBe(24);
-  expect(await countAdmitted(240, 1000)).toBe(256 - 24);
+  expect(await countAdmitted(220, 20e6)).toBe(215);
+  expect(await countAdmitted(300, 1000)).toBe(512 - 215);
+});
+
+test.each([
+  ['usual blocks', (reader: Reader) => reader.reserveBlock(2 ** 20), 5],
+  ['larger blocks', (reader: Reader) => [4, 4, 2].map((n) => reader.reserveBlock(n * 2 ** 20)), 3],
+  ['a pipe', (reader: Reader) => reader.reservePipe(), 2],
+])('a download is charged for %s', async (_what, reserve, others) => {
+  const { admitted, countAdmitted } = await serve(tight);
+  await countAdmitted(1, large);
+  for (const { reader } of admitted) reserve(reader);
+  expect(await countAdmitted(6, large)).toBe(others);
 });
 
 test('a client that leaves cancels its read and frees its place', async () => {
-  const { admitted, download, countAdmitted } = await serve();
+  const { admitted, download, countAdmitted } = await serve(tight);
   const first = await download(large);
-  await countAdmitted(23, large);
+  await countAdmitted(5, large);
   first.destroy();
   await expect.poll(() => admitted[0]?.reader.signal.aborted).toBe(true);
   expect(await countAdmitted(2, large)).toBe(1);
 });
 
 test('a download that has stalled gives way to a new one', async () => {
-  const { clock, admitted, countAdmitted } = await serve();
-  await countAdmitted(24, large);
+  const { clock, admitted, countAdmitted } = await serve(tight);
+  await countAdmitted(6, large);
   admitted[5]?.response.write(Buffer.alloc(32 * 1024 * 1024));
   expect(await countAdmitted(1, large)).toBe(0);
   clock.nowMs += 30_000;
@@ -86,11 +99,11 @@ test('of three large listings that grow together, two are refused early', async 
         growing.delete(reader);
       }
     }
-  expect([...reached.values()].sort((a, b) => a - b)).toEqual([64_000, 98_000, 1_000_000]);
+  expect([...reached.values()].sort((a, b) => a - b)).toEqual([76_000, 114_000, 1_000_000]);
 });
 
 test.each([
-  ['bytes', { readersMax: 100, largeBytesMax: 24 * 2 ** 20 }],
+  ['bytes', tight],
   ['readers', { readersMax: 6, largeBytesMax: Infinity }],
 ])('clients get equal shares of the %s', async (_limit, limits) => {
   let client = 'a';
