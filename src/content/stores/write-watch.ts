@@ -50,10 +50,12 @@ export function watchWrites(
     }
   }
 
-  const writing: Pick<BlockFiles, 'write' | 'sync'> = {
+  const { syncOnly } = files;
+  const writing: Pick<BlockFiles, 'write' | 'sync' | 'syncOnly'> = {
     write: (key, bytes) =>
       watched(bytes.length > rowBytesMax ? 'large' : 'small', files.write(key, bytes)),
     sync: () => watched('sync', files.sync()),
+    ...(syncOnly && { syncOnly: (keys) => watched('sync', syncOnly(keys)) }),
   };
 
   return {

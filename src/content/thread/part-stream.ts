@@ -4,6 +4,7 @@
  * Either side ends the stream by closing its port or sending an error. Buffers are transferred, not
  * copied: a sent buffer belongs to the receiver.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MessagePort, Transferable } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
@@ -12,6 +13,7 @@ import {
   type SerializedError,
   serializeError,
 } from '../../system/call-protocol.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import type { AddEntry, CarSource } from '../api.ts';
 
 export const partBytesMax = 1024 * 1024;
@@ -39,6 +41,14 @@ type ToWriter =
   | { readonly type: 'progress'; readonly bytes: number };
 
 const costOf = (part: Part): number => partCostBytes + (part.bytes?.buffer.byteLength ?? 0);
+
+const turns = createSemaphore(1);
+
+/**
+ * A thread handles one large part in each turn of its loop, however many files it streams. A small
+ * write needs many turns, and would otherwise wait in each for the windows of all uploads.
+ */
+const takeTurn = (): Promise<void> => turns.run(() => nextTurn());
 
 export interface PartWriter {
   /** Waits for credit. Throws `stopped` if the reader has closed the port. */
@@ -222,6 +232,7 @@ export async function sendEntries(
         first = false;
       }
       waiting = chunk;
+      if (chunk.length === partBytesMax) await takeTurn();
     }
     const name = first ? path : null;
     await writer.write({ path: name, isDirectory: false, attributes, bytes: waiting, last: true });
@@ -257,10 +268,12 @@ function contentOf(reader: PartReader, first: Uint8Array | null) {
   const { promise: readToEnd, resolve } = Promise.withResolvers<boolean>();
   async function* parts(): AsyncGenerator<Uint8Array> {
     try {
+      await takeTurn();
       if (first !== null) yield first;
       for (;;) {
         const part = await reader.next();
         if (part === null) throw new AgentError('stopped', 'the stream ended inside a file');
+        await takeTurn();
         if (part.bytes !== null) yield part.bytes;
         if (part.last) return resolve(true);
       }

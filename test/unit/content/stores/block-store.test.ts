@@ -334,3 +334,42 @@ test('a collection keeps a pin that is removed while it waits for earlier releas
   expect(await collecting).toMatchObject({ blocks: 0 });
   expect(await collector.collect([])).toMatchObject({ blocks: 1 });
 });
+
+describe('beside an upload', () => {
+  test.each(['write', 'sync'])('a small write does not wait for its %s', async (step) => {
+    const reached = Promise.withResolvers<void>();
+    const disk = Promise.withResolvers<void>();
+    const synced: string[] = [];
+    function stall(): Promise<void> {
+      reached.resolve();
+      return disk.promise;
+    }
+    const { store } = openStore({
+      wrap: (files) => ({
+        ...files,
+        write: async (name) => (step === 'write' && name === key(1) ? stall() : undefined),
+        sync: stall,
+        syncOnly: async (keys) => void synced.push(...keys),
+      }),
+    });
+    const large = store.put(-1, key(1), block(1, 9e6));
+    await store.put(-2, key(2), block(2));
+    const flushed = store.flush(-1);
+    await reached.promise;
+    await store.flushOwn(-2);
+    expect(synced).toEqual([key(2)]);
+    expect(store.unlisted([key(1), key(2)])).toEqual([key(1)]);
+    disk.resolve();
+    await Promise.all([large, flushed]);
+    expect(store.totals()).toEqual({ blocks: 2, bytes: 9e6 + 1000 });
+  });
+
+  test('a small write whose sync fails is not recorded', async () => {
+    const syncOnly = () => Promise.reject(new Error('EIO'));
+    const { store } = openStore({ wrap: (files) => ({ ...files, syncOnly }) });
+    await store.put(-1, key(1), block(1, 2 ** 20));
+    await store.put(-2, key(2), block(2));
+    await expect(store.flushOwn(-2)).rejects.toThrow('EIO');
+    expect(store.unlisted([key(2)])).toEqual([key(2)]);
+  });
+});
