@@ -1,5 +1,6 @@
 // The S3 ports of three agents and of three Garage nodes in turn, each with two synced copies: small
-// puts and gets, a multipart upload, and the listing of a large bucket. Payloads are not signed.
+// puts and gets, a multipart upload, a download, the listing of a large bucket, small puts beside
+// an upload, and slow readers. Payloads are not signed.
 // --count is the size of that bucket, and scales the other loads. --only takes some of the loads.
 // --release COMMIT adds agents of that commit, and compares their CPU time.
 import { hash, randomBytes, randomInt } from 'node:crypto';
@@ -12,12 +13,14 @@ import { cpuSecondsOf, peakMegabytesOf } from '../harness/cpu-time.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
 import { createS3Pool } from '../harness/s3-pool.mjs';
 import { inLanes } from '../pins/pins-load.mjs';
+import { putsBeside, readSlowly } from './s3-crowds.mjs';
 
 export const peers = ['garage'];
 
 const listedUsual = 100_000;
 const megabytesMax = 500;
-const partBytes = 16_000_000;
+const usualParts = { partBytes: 16_000_000, lanes: 4 };
+const boto3Parts = { partBytes: 8 * 2 ** 20, lanes: 10 };
 const names = ['master-1', 'master-2', 'worker-1'];
 const freshName = () => randomBytes(4).toString('hex');
 
@@ -74,13 +77,14 @@ const gets = (count, objects) => async (s3) => {
   };
 };
 
-const multipart = (bytes) => async (s3) => {
+const multipart = (bytes, how) => async (s3) => {
+  const { partBytes, lanes } = how ?? usualParts;
   const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, () => randomBytes(partBytes));
   const path = `/large/${freshName()}`;
   return async () => {
     const upload = `${path}?uploadId=${xmlTexts(await s3(`POST ${path}?uploads`), 'UploadId')}`;
     const listed = [];
-    await inLanes(parts.length, 4, async (n) => {
+    await inLanes(parts.length, lanes, async (n) => {
       const { headers } = await s3(`PUT ${upload}&partNumber=${n + 1}`, parts[n]);
       listed[n] = `<Part><PartNumber>${n + 1}</PartNumber><ETag>${headers.etag}</ETag></Part>`;
     });
@@ -92,6 +96,17 @@ const multipart = (bytes) => async (s3) => {
     if (hash('md5', last.bytes) !== hash('md5', parts.at(-1)))
       throw new Error('a part has changed');
     return (parts.length * partBytes) / 1e6;
+  };
+};
+
+const downloads = (count) => async (s3) => {
+  const body = randomBytes(20e6);
+  const path = `/large/${freshName()}`;
+  await s3(`PUT ${path}`, body);
+  return async () => {
+    for (let n = 0; n < count; n++)
+      if (!(await s3(`GET ${path}`)).bytes.equals(body)) throw new Error('a get gave other bytes');
+    return (count * body.length) / 1e6;
   };
 };
 
@@ -127,8 +142,7 @@ function listing(count) {
 }
 
 /** `share` is the wanted part of Garage's rate. `prepare` returns the work that is timed. */
-function loadsOf(listed) {
-  const scaled = (usual) => Math.ceil(Math.min(1, listed / listedUsual) * usual);
+function loadsOf(listed, scaled) {
   const load = (id, what, unit, share, prepare) => ({ id, what, unit, share, prepare });
   return [
     load('puts', '1 kB puts, 64 clients', '1/s', 1, puts(64, scaled(3000))),
@@ -137,6 +151,7 @@ function loadsOf(listed) {
     load('gets', '1 kB gets of 500 objects, 16 clients', '1/s', 0.7, gets(scaled(10_000), 500)),
     load('first-gets', 'the same, each object once', '1/s', 0.7, gets(scaled(3000), Infinity)),
     load('multipart', `multipart upload of ${scaled(1000)} MB`, 'MB/s', 1, multipart(scaled(1e9))),
+    load('downloads', '20 MB gets, 1 client', 'MB/s', 0.5, downloads(scaled(20))),
     load('listing', `listing of ${listed} objects under writes`, '1/s', 1, listing(listed)),
   ];
 }
@@ -155,6 +170,35 @@ async function measure(system, { what, unit, prepare }, say) {
   return { rate, cpuMs };
 }
 
+/** The median over the rounds of the longest put, beside each other system. */
+async function mixedRows(systems, { bytes, rounds, say }) {
+  const what = `longest 1 kB put beside an upload of ${bytes / 1e6} MB`;
+  const longest = systems.map(() => []);
+  for (let round = 1; round <= rounds; round++)
+    for (const [at, { name, pool }] of systems.entries()) {
+      const timesMs = await putsBeside(pool.send, await multipart(bytes, boto3Parts)(pool.send));
+      longest[at].push(Math.max(...timesMs));
+      const usual = `${timesMs.length} puts with a median of ${rounded(median(timesMs))} ms`;
+      say(`${what}, ${name}: ${rounded(longest[at].at(-1))} ms, of ${usual}`);
+    }
+  const [ours, ...others] = longest.map(median);
+  const own = { what, unit: 'ms', ours, digits: 0 };
+  if (others.length === 0) return [row(own)];
+  return others.map((peer, at) => row({ ...own, peer, peerName: systems[at + 1].name }));
+}
+
+/** It runs once, and only on our agents, because it takes 200 s. */
+async function slowRows(system, crowd) {
+  const { served, timesMs } = await readSlowly(system, crowd);
+  const what = `of ${crowd.readers} readers at 100 kB/s, got their ${crowd.bytes / 1e6} MB`;
+  const rows = [
+    row({ what, unit: 'readers', ours: served }),
+    row({ what: 'median get beside them', unit: 'ms', ours: median(timesMs) }),
+    row({ what: 'longest get beside them', unit: 'ms', ours: Math.max(...timesMs) }),
+  ];
+  return { rows, ok: served === crowd.readers };
+}
+
 export async function run({ count = listedUsual, only, peer, release, rounds, say }) {
   const systems = [];
   try {
@@ -165,9 +209,16 @@ export async function run({ count = listedUsual, only, peer, release, rounds, sa
       for (const bucket of ['small', 'large', 'many'])
         await systems.at(-1).pool.send(`PUT /${bucket}`);
     }
-    const loads = loadsOf(Number(count)).filter(({ id }) => only?.split(',').includes(id) ?? true);
+    const scaled = (usual) => Math.ceil(Math.min(1, count / listedUsual) * usual);
+    const isChosen = (id) => only?.split(',').includes(id) ?? true;
+    const loads = loadsOf(Number(count), scaled).filter(({ id }) => isChosen(id));
     const rows = [];
     let ok = true;
+    if (isChosen('slow-readers')) {
+      const slow = await slowRows(systems[0], { readers: scaled(200), bytes: scaled(20e6) });
+      rows.push(...slow.rows);
+      ok &&= slow.ok;
+    }
     for (const load of loads) {
       const results = systems.map(() => []);
       for (let round = 1; round <= rounds; round++)
@@ -181,6 +232,8 @@ export async function run({ count = listedUsual, only, peer, release, rounds, sa
       const cpu = { ours: medianAt(0, 'cpuMs'), peer: medianAt(-1, 'cpuMs'), peerName: release };
       if (release) rows.push(row({ what: 'CPU time of each', unit: 'ms', ...cpu }));
     }
+    if (isChosen('mixed'))
+      rows.push(...(await mixedRows(systems, { bytes: scaled(200e6), rounds, say })));
     const peak = Math.max(...systems[0].processes.map(peakMegabytesOf));
     rows.push(row({ what: 'peak memory of an agent', unit: 'MB', ours: peak, digits: 0 }));
     ok &&= peak < megabytesMax;
