@@ -20,7 +20,9 @@ export interface Spares {
 
 export function createSpares(): Spares {
   const spares: ArrayBuffer[] = [];
-  const idleTimer = setTimeout(() => spares.splice(0), sparesKeptMs).unref();
+  const idleTimer = setTimeout(() => {
+    for (const buffer of spares.splice(0)) buffer.transfer(0);
+  }, sparesKeptMs).unref();
   const keptBytes = (): number => spares.reduce((sum, { byteLength }) => sum + byteLength, 0);
   return {
     take: (bytes) => {
@@ -29,7 +31,7 @@ export function createSpares(): Spares {
     },
     put: (buffer) => {
       spares.push(buffer);
-      while (keptBytes() > sparesBytesMax) spares.shift();
+      while (keptBytes() > sparesBytesMax) spares.shift()?.transfer(0);
       idleTimer.refresh();
     },
   };

@@ -5,12 +5,16 @@ import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import type { Span } from '../../content/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
-import { giveBack, isLent } from '../../system/lent-buffers.ts';
+import { giveBack, isLent, lend } from '../../system/lent-buffers.ts';
 import { contentRangeOf, multipartOf, spansOf } from './ranges.ts';
 import { type Reader, readerOf } from './readers.ts';
 import type { Exchange } from './route.ts';
 
 const sliceBytes = 256 * 1024;
+/** Beyond this many downloads, memory counts for more than the time of a copy. */
+const uncrowdedMax = 64;
+
+let downloads = 0;
 
 /** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
 export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
@@ -71,22 +75,36 @@ async function writeBlock(
   }
 }
 
+/** Replaces a lent block with copies of its slices, each of which is freed once it is sent. */
+function takeApart(block: Uint8Array): Uint8Array[] {
+  const slices: Uint8Array[] = [];
+  for (let at = 0; at < block.length; at += sliceBytes) {
+    const slice = new Uint8Array(block.subarray(at, at + sliceBytes));
+    lend(slice.buffer, () => void slice.buffer.transfer(0));
+    slices.push(slice);
+  }
+  giveBack(block);
+  return slices;
+}
+
 /**
  * For an admitted reader whose source yields each block once. Unlike a pipe, it asks for a block
- * only when the socket is done with the last, so a slow client holds one block and leaves no garbage.
+ * only when the socket is done with the last, so a slow client holds at most one.
  */
 export const blockByBlock: OpenBody = async (reply, source) => {
   const { raw: response } = reply;
   async function* reserved(): AsyncGenerator<Uint8Array> {
     for await (const block of swept(source, isLent)) {
       readerOf(response).reserveBlock(block.length);
-      yield block;
+      if (downloads > uncrowdedMax && isLent(block)) yield* takeApart(block);
+      else yield block;
     }
   }
   const blocks = reserved();
   let next = await blocks.next();
   return async () => {
     reply.hijack();
+    downloads += 1;
     try {
       response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
       for (; next.done !== true; next = await blocks.next())
@@ -96,6 +114,8 @@ export const blockByBlock: OpenBody = async (reply, source) => {
       // The status is sent, so only a cut tells the client that the body is incomplete.
       response.destroy();
       await blocks.return(undefined);
+    } finally {
+      downloads -= 1;
     }
   };
 };
