@@ -19,6 +19,7 @@ import {
 } from '../../system/call-protocol.ts';
 import { type CallContext, createCallServer } from '../../system/call-server.ts';
 import { createCaller } from '../../system/caller.ts';
+import { collectHeap } from '../../system/garbage-collector.ts';
 import { createOwnBuffers, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
 import type { AddEntry, MemberFacts, PinStatus } from '../api.ts';
@@ -119,11 +120,30 @@ function onRefused(last: RefusedPeer): void {
   }, refusalEventMs).unref();
 }
 
+const streamsPerCollection = 64;
+const streams = { open: 0, least: 0 };
+
+/**
+ * The blocks of a growing crowd of readers lie in the main thread. V8 sees no growth here, and
+ * would keep the dead buffers of earlier work beside them.
+ */
+function countStream(stream: MessagePort): void {
+  streams.open += 1;
+  stream.once('close', () => {
+    streams.open -= 1;
+    streams.least = Math.min(streams.least, streams.open);
+  });
+  if (streams.open - streams.least < streamsPerCollection) return;
+  streams.least = streams.open;
+  collectHeap('major');
+}
+
 /** Runs `work` until it ends or fails, or the reader closes the port. */
 async function sendFrom(
   stream: MessagePort,
   work: (writer: PartWriter, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
+  countStream(stream);
   const abort = new AbortController();
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
   // There may be many readers, and each may stall with a full window.
