@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import Fastify, { type FastifyReply } from 'fastify';
 import type { Agent } from '../../http/agent.ts';
-import { started } from '../../http/server/byte-range.ts';
+import { blockByBlock } from '../../http/server/byte-range.ts';
 import {
   answerEverybody,
   inRequestOrder,
@@ -50,8 +50,9 @@ async function send(reply: FastifyReply, { status = 200, headers = {}, body }: A
     return;
   }
   const isWhole = body === undefined || body instanceof Uint8Array;
-  const payload = isWhole ? body : await started(body);
-  reply.code(status).headers(headers).send(payload);
+  const sendBody = isWhole ? () => void reply.send(body) : await blockByBlock(reply, body);
+  reply.code(status).headers(headers);
+  await sendBody();
 }
 
 function createListener(agent: Agent, buckets: Buckets, options: S3Options) {
