@@ -286,7 +286,7 @@ export function createAdds(deps: AddsDeps): Adds {
       const root = parseCid(text, 'cid');
       const cid = cidText(root);
       const given = new Map(await Promise.all(blocks.map((block) => putChecked(gcLease, block))));
-      if (blocks.length > 0) await store.flushOwn(gcLease);
+      if (blocks.length > 0) await store.flush(gcLease);
       watch.checkOpenFiles();
       const known = table.find(cid);
       if (known !== null) leases.put(cid, lease, true);

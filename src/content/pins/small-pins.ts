@@ -53,7 +53,7 @@ export function createSmallPins(deps: SmallPinsDeps): SmallPins {
 
   async function pinAll(files: readonly SmallPin[], gcLease: number): Promise<Set<CidText>> {
     await Promise.all(files.map(({ key, bytes }) => deps.verifiedBlocks.put(gcLease, key, bytes)));
-    await store.flushOwn(gcLease);
+    await store.flush(gcLease);
     deps.watch.checkOpenFiles();
     const added = files.flatMap(({ cid, awaitsEntry }) => (awaitsEntry ? cid : []));
     const pinned = table.pinBlocks(files, Date.now(), () => {

@@ -8,7 +8,6 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AgentError, isDiskFull } from '../../base/error.ts';
-import { createBatcher, type Waiting } from '../../system/batcher.ts';
 import type { Allocate } from '../../system/lent-buffers.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
@@ -27,8 +26,6 @@ import {
 } from './stored-states.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
-/** With fewer unflushed bytes, one flush for all is cheaper than a second one beside it. */
-const bulkBytesMin = 1024 * 1024;
 const freshBlocksMax = 1024;
 const unwrittenHoldsMax = 256;
 
@@ -51,8 +48,6 @@ export interface BlockStore {
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(gcLease: number, key: BlockKey): boolean;
   flush(gcLease: number): Promise<void>;
-  /** Like flush for a small write. It covers the lease's blocks, and does not wait for uploads. */
-  flushOwn(gcLease: number): Promise<void>;
   /** Like flush, but all holds are in the table afterwards, and a failed write is not thrown. */
   settle(gcLease: number): Promise<void>;
   /** Drops the lease's holds; the blocks stay until collected. */
@@ -78,7 +73,6 @@ export interface BlockStore {
 interface Fresh {
   readonly bytes: number;
   written: boolean;
-  write?: Promise<void>;
   data: Uint8Array | null;
 }
 
@@ -225,9 +219,8 @@ export function createBlockStore(
     writingBytes += bytes.length;
     const write = writeOne(gcLease, key, entry).finally(() => writes.delete(write));
     writes.add(write);
-    entry.write = write;
     if (fresh.size >= freshBlocksMax) await flush(gcLease);
-    while (writingBytes > writingBytesMax && entry.data !== null)
+    while (writingBytes > writingBytesMax)
       await new Promise<void>((resolve) => writeWaiters.push(resolve));
     throwFailure(gcLease);
   }
@@ -253,15 +246,6 @@ export function createBlockStore(
       await deps.files.sync();
       deps.generation.raise();
     }
-    record(done, holds);
-  }
-
-  function record(
-    synced: readonly (readonly [BlockKey, Fresh])[],
-    holds: readonly (readonly [number, readonly BlockKey[]])[],
-  ): void {
-    // The other kind of flush may have recorded some meanwhile.
-    const done = synced.filter(([key, entry]) => fresh.get(key) === entry);
     // The commit that completes a pin syncs these records too. Until then a crash may lose them,
     // which leaves blocks without records.
     deps.db.together(() => {
@@ -301,28 +285,6 @@ export function createBlockStore(
 
   async function flush(gcLease: number): Promise<void> {
     await flushSoon();
-    throwFailure(gcLease);
-  }
-
-  async function flushLeases(batch: readonly Waiting<number, void>[]): Promise<void> {
-    const own = [...fresh].filter(([key]) =>
-      batch.some(({ item }) => freshHolds.get(item)?.has(key)),
-    );
-    await Promise.all(own.map(([, { write }]) => write));
-    const done = own.filter(([, { written }]) => written);
-    if (done.length > 0) {
-      await deps.files.syncOnly?.(done.map(([key]) => key));
-      deps.generation.raise();
-      record(done, []);
-    }
-    for (const { resolve } of batch) resolve();
-  }
-
-  const flushAhead = createBatcher({ run: flushLeases });
-
-  async function flushOwn(gcLease: number): Promise<void> {
-    const goesAhead = freshBytes >= bulkBytesMin && deps.files.syncOnly !== undefined;
-    await (goesAhead ? flushAhead(gcLease) : flushSoon());
     throwFailure(gcLease);
   }
 
@@ -376,7 +338,6 @@ export function createBlockStore(
     unlisted: (keys) => selectUnlisted.all(JSON.stringify(keys)).map(({ value }) => String(value)),
     adopt,
     flush,
-    flushOwn,
     settle: () => {
       writesAllHolds = true;
       return flushSoon();

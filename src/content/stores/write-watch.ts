@@ -50,12 +50,10 @@ export function watchWrites(
     }
   }
 
-  const { syncOnly } = files;
-  const writing: Pick<BlockFiles, 'write' | 'sync' | 'syncOnly'> = {
+  const writing: Pick<BlockFiles, 'write' | 'sync'> = {
     write: (key, bytes) =>
       watched(bytes.length > rowBytesMax ? 'large' : 'small', files.write(key, bytes)),
     sync: () => watched('sync', files.sync()),
-    ...(syncOnly && { syncOnly: (keys) => watched('sync', syncOnly(keys)) }),
   };
 
   return {

@@ -57,8 +57,6 @@ export interface BlockFiles {
   found(key: BlockKey): number | null;
   /** Makes all finished writes durable. Calls must not overlap. */
   sync(): Promise<void>;
-  /** Makes these written blocks durable. It may overlap `sync`, and does not wait for it. */
-  syncOnly?(keys: readonly BlockKey[]): Promise<void>;
   /** Keys of all blocks, in no order. */
   keys(): AsyncIterable<BlockKey>;
   /** Says where a block of that size is or was, as the subject of a sentence. */
@@ -120,7 +118,6 @@ export const blockFileOf = (dir: string, key: BlockKey): string =>
   join(dir, 'blocks', key.slice(-2), `${key}${extension}`);
 
 export interface OwnBlockFiles extends BlockFiles {
-  syncOnly(keys: readonly BlockKey[]): Promise<void>;
   /** No later write is synced. It is for a folder that its maker syncs whole before it is used. */
   stopSyncing(): void;
 }
@@ -213,13 +210,6 @@ export function createBlockFiles(
     }
   }
 
-  /** It takes no lane, since large writes queue for those. */
-  async function syncOnly(some: readonly BlockKey[]): Promise<void> {
-    if (!isSyncing || some.length === 0) return;
-    const parents = new Set(some.map((key) => dirname(fileOf(key))));
-    for (const path of [...parents, folder, options.dir]) await syncFolder(path);
-  }
-
   async function* keys(): AsyncIterable<BlockKey> {
     for await (const shard of await opendir(folder)) {
       if (!shard.isDirectory()) continue;
@@ -232,5 +222,5 @@ export function createBlockFiles(
     isSyncing = false;
   }
 
-  return { write, read, remove, found, sync, syncOnly, keys, stopSyncing };
+  return { write, read, remove, found, sync, keys, stopSyncing };
 }

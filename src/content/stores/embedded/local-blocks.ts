@@ -51,7 +51,6 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
       .filter((name) => name.length === 2)
       .map((name) => join(blocks, name)),
   );
-  const rowSyncs = createSemaphore(1);
   let writesRows = false;
 
   const hasRow = (key: BlockKey): boolean => rows.sizeOf(key) !== null;
@@ -89,12 +88,6 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     yield* rows.keys();
   }
 
-  /** Both must end, because the next sync may not overlap this one. */
-  async function syncRowsBeside(filesSynced: Promise<void>): Promise<void> {
-    const results = await Promise.allSettled([rowSyncs.run(rows.sync), filesSynced]);
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
-  }
-
   function findDeletedShard(): string | null {
     const all = [...shards];
     const from = Math.floor(Math.random() * all.length);
@@ -110,8 +103,11 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     readRows: rows.readMany,
     remove,
     found: (key) => rows.sizeOf(key) ?? files.found(key),
-    sync: () => syncRowsBeside(files.sync()),
-    syncOnly: (some) => syncRowsBeside(files.syncOnly(some.filter((key) => !hasRow(key)))),
+    sync: async () => {
+      // Both must end, because the next call may not overlap this one.
+      const results = await Promise.allSettled([rows.sync(), files.sync()]);
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+    },
     stopSyncing: files.stopSyncing,
     keys,
     placeOf,
