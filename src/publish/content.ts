@@ -28,7 +28,7 @@ const entryOverheadBytes = 300;
 export interface PublicContent {
   readonly open: OpenBlocks;
   /** Opens a version that a public name serves, which need not be public by its CID. */
-  readonly openVersion: OpenBlocks;
+  readonly openVersionOf: (record: NameRecord) => OpenBlocks;
   /** Whether this is the CID of a public pin, or of a public name with listings. */
   isRoot(cid: CidText): Promise<boolean>;
   /** A public root that has the block, or null. Throws `overloaded` while that is unknown. */
@@ -128,17 +128,32 @@ export function createPublicContent(deps: Deps): PublicContent {
     throw new AgentError('not-found', `${cid} is not published here`);
   };
 
+  async function nameOf(id: string): Promise<NameRecord | null> {
+    if (id.length > 253) return null;
+    const find = () => deps.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);
+    const record = await cachedName(id, find);
+    return record?.settings.public ? record : null;
+  }
+
+  /** An edit may have unpinned the state since the name was read. Its blocks outlast the pin. */
+  const openVersionOf =
+    ({ name, versions: [current] }: NameRecord): OpenBlocks =>
+    async (start, signal) => {
+      try {
+        return await openVersion(start, signal);
+      } catch (thrown) {
+        const now = cidText(start) === current.cid ? await nameOf(name) : null;
+        if (now === null || now.versions[0].version === current.version) throw thrown;
+        return blocksBelow(current.cid, signal);
+      }
+    };
+
   return {
     rootOf,
     isRoot: isPublic,
-    openVersion,
+    openVersionOf,
     findShare: createShareFinder(deps, openVersion),
-    nameOf: async (id) => {
-      if (id.length > 253) return null;
-      const find = () => deps.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);
-      const record = await cachedName(id, find);
-      return record?.settings.public ? record : null;
-    },
+    nameOf,
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;

@@ -116,7 +116,9 @@ test('a policy opens a busy bucket on every node, until it or `public` is taken 
       await put('master-2', '/open?policy', { body: policyOf('open') });
       expect(await statuses('/open/file')).toEqual([200, 200, 200]);
       expect(await statuses('/open')).toEqual([403, 403, 403]);
-      expect([await visit('file'), await visit('')]).toEqual([200, 404]);
+      // Each write unpins the state that a visit may just have found.
+      for (let count = 0; count < 100; count++) expect(await visit('file')).toBe(200);
+      expect(await visit('')).toBe(404);
       expect((await command('public')).out).toContain('@open (also on S3)');
       await end();
       expect(await statuses('/open/file')).toEqual([403, 403, 403]);

@@ -75,8 +75,9 @@ export function createPublicServer(
   const { certificate, proxies, limits, onBug } = options;
   const { pace } = limits;
   const gateway = createGateway(paced(content.open, pace), limits.admitReader);
-  const openVersion = paced(content.openVersion, pace);
-  const sites = createSites({ ...content, openVersion }, gateway, options.domain);
+  const openVersionOf: PublicContent['openVersionOf'] = (record) =>
+    paced(content.openVersionOf(record), pace);
+  const sites = createSites({ ...content, openVersionOf }, gateway, options.domain);
   const shares = createShares(async (secret) => {
     const found = await content.findShare(secret);
     return found && { ...found, open: paced(found.open, pace) };

@@ -75,7 +75,7 @@ export interface Sites {
 }
 
 export function createSites(
-  { nameOf, isRoot, openVersion }: Pick<PublicContent, 'nameOf' | 'isRoot' | 'openVersion'>,
+  { nameOf, isRoot, openVersionOf }: Pick<PublicContent, 'nameOf' | 'isRoot' | 'openVersionOf'>,
   serve: Gateway,
   domain: string | null,
 ): Sites {
@@ -117,7 +117,7 @@ export function createSites(
     const lending = lendingVersionOf(record, Date.now());
     const previous = lending === null ? null : startOf(lending);
     const isFilesOnly = !record.settings.listing;
-    return { ...cachingOfNames, open: openVersion, isFilesOnly, previous };
+    return { ...cachingOfNames, open: openVersionOf(record), isFilesOnly, previous };
   }
 
   /** Inner blocks and other spellings of a CID are too many to have certificates. */
