@@ -58,7 +58,7 @@ function listedName(db: DatabaseSync, record: NameRecord): ListedName {
     keepForMs: settings.keepForMs ?? null,
     quotaBytes: settings.quotaBytes ?? null,
     hasCors: indexGet(db, corsRows.at(name)) !== null,
-    ...(settings.bucketPolicy && { hasPolicy: true }),
+    ...(settings.bucketPolicy && { policy: { madePublic: settings.bucketPolicy.madePublic } }),
     public: settings.public,
     site: {
       listing: settings.listing,

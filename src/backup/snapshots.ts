@@ -47,7 +47,7 @@ const listedName = z.object({
   keepForMs: z.int().nullable().default(null),
   quotaBytes: z.int().nullable().default(null),
   hasCors: z.boolean().optional(),
-  hasPolicy: z.boolean().optional(),
+  policy: z.object({ madePublic: z.boolean() }).optional(),
   public: z.boolean(),
   /** Release 0.5 has these only in the catalog. */
   site: z

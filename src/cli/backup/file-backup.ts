@@ -258,7 +258,8 @@ function publicAgainText({ names, pins }: Restored['public']): string {
   const lines = all.slice(0, publicShownMax).map((one) => `  ${one}\n`);
   const more = all.length - lines.length;
   return (
-    'PUBLIC again on each node with gateway.port, even if made private after the backup:\n' +
+    'PUBLIC again on each node with gateway.port, and with s3.port if it has a bucket policy, ' +
+    'even if made private after the backup:\n' +
     lines.join('') +
     (more > 0 ? `  and ${more} more, which --json and 'bellwether public' list\n` : '')
   );

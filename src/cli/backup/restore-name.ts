@@ -91,11 +91,12 @@ async function bringBack(
   // Another name may have one of them by now, which must not fail the restore.
   const domains = site.domains.map((domain) => ` --domain ${domain}`).join('');
   const set = `bellwether name set ${name} ${cid}`;
-  if (listed.public) notes.push(`was public, and is private until '${set} --public${domains}'`);
+  if (listed.public && !listed.policy?.madePublic)
+    notes.push(`was public, and is private until '${set} --public${domains}'`);
   else if (domains !== '') notes.push(`has no domain until '${set}${domains}'`);
   if (site.follows !== null)
     notes.push(`follows nothing until 'bellwether name follow ${name} ${site.follows}'`);
-  if (listed.hasPolicy) notes.push('had a bucket policy, which you must set again');
+  if (listed.policy) notes.push('had a bucket policy, which you must set again');
   if (listed.hasCors) notes.push('had CORS rules, which you must set again');
   return { cid, version, notes };
 }
