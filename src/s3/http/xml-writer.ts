@@ -2,7 +2,7 @@
 
 type XmlValue = string | number | boolean | XmlFields;
 
-/** An array repeats its element. null and undefined leave it out. A name may end with attributes. */
+/** An array repeats its element. null and undefined leave it out. A name may have attributes. */
 export interface XmlFields {
   readonly [element: string]: XmlValue | readonly XmlValue[] | null | undefined;
 }
