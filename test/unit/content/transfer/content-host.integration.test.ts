@@ -252,7 +252,7 @@ test('content of a host that nobody can dial is copied', async () => {
 });
 
 test('addresses that come later are told when they are there, once', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   const card = onCard('127.0.0.1');
   try {
     const { moved } = await place.openHere('a', { listen: ['/ip4/0.0.0.0/tcp/0'] });
