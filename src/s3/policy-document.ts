@@ -31,7 +31,8 @@ const arnOf = (bucket: string, action: PublicAction): string =>
 const refusal = (bucket: string, why: string): S3Error =>
   new S3Error(
     'MalformedPolicy',
-    `${why}. The only policy here allows anybody s3:GetObject on ${arnOf(bucket, 'GetObject')}, ` +
+    `${why.slice(-200)}. ` +
+      `The only policy here allows anybody s3:GetObject on ${arnOf(bucket, 'GetObject')}, ` +
       'and perhaps s3:ListBucket and s3:GetBucketLocation. Give public files their own bucket',
   );
 

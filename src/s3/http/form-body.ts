@@ -53,7 +53,7 @@ function createFieldReader(): (part: Part) => Promise<string> {
     }
     const value = Buffer.concat(pieces);
     if (isUtf8(value)) return value.toString();
-    throw new S3Error('InvalidArgument', `the field ${field} is not UTF-8`);
+    throw new S3Error('InvalidArgument', `the field ${field.slice(0, 80)} is not UTF-8`);
   };
 }
 
@@ -92,7 +92,7 @@ export async function withFormBody<T>(
         return { fields, fileName: part.name.split(/[\\/]/).at(-1) ?? '', file: fileOf(part) };
       const value = await readField(part);
       if ((fields.get(name) ?? value) !== value)
-        throw new S3Error('InvalidArgument', `the field ${name} has two values`);
+        throw new S3Error('InvalidArgument', `the field ${name.slice(0, 80)} has two values`);
       fields.set(name, value);
     }
   }

@@ -32,7 +32,7 @@ const policySchema = z.object({
 const needsNoCondition = /^(awsaccesskeyid|(x-amz-)?signature|policy|x-ignore-.*)$/;
 
 const invalid = (why: string): S3Error =>
-  new S3Error('InvalidPolicyDocument', `the form's policy is not valid: ${why}`);
+  new S3Error('InvalidPolicyDocument', `the form's policy is not valid: ${why.slice(-200)}`);
 
 const broken = (why: string): S3Error =>
   new S3Error('AccessDenied', `Invalid according to Policy: ${why}`);
