@@ -2,7 +2,7 @@
  * Admits the requests that read content. They share one budget, because every download holds a
  * block or more for as long as its client likes. A request beyond the budget is refused at once
  * with 503, unless a download can be ended in its place: one that has stalled, or one of a client
- * that has more than its share.
+ * that has more than its share. Anonymous visitors get the bytes that the API's readers leave.
  */
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
@@ -21,9 +21,11 @@ export interface ReadBudget {
   readonly largeBytesMax: number;
   /** Tells clients apart, so that they get equal shares. Without it the first ones keep all. */
   readonly clientOf?: (exchange: Exchange) => string;
+  /** The bytes of these readers count too, and come first. `bytesMin` is left in any case. */
+  readonly yieldsTo?: { readonly readers: Readers; readonly bytesMin: number };
 }
 
-const apiBudget: ReadBudget = {
+export const apiBudget: ReadBudget = {
   readersMax: 512,
   bytesMax: 248 * mebibyte,
   largeBytesMax: 224 * mebibyte,
@@ -62,6 +64,12 @@ export interface Reader {
 /** Throws `overloaded`. The reader is released when its response ends. */
 export type AdmitReader = (exchange: Exchange) => Reader;
 
+export interface Readers extends AdmitReader {
+  usedBytes(): number;
+  /** Calls the listener after each reservation. */
+  onGrown(listener: () => void): void;
+}
+
 interface Admitted {
   readonly response: ServerResponse;
   readonly client: string;
@@ -92,10 +100,15 @@ type Use = (reader: Admitted) => number;
 /**
  * The reader that gives way to `client`: the least recently active one of the client that uses
  * most. That client must be left with at least as much as this one will have, or two would take
- * turns at ending each other's downloads.
+ * turns at ending each other's downloads. Every client gives way to `null`.
  */
-function overShare(readers: ReadonlySet<Admitted>, use: Use, client: string, wanted: number) {
-  const used = new Map<string, number>();
+function overShare(
+  readers: ReadonlySet<Admitted>,
+  use: Use,
+  client: string | null,
+  wanted: number,
+) {
+  const used = new Map<string | null, number>();
   for (const reader of readers)
     used.set(reader.client, (used.get(reader.client) ?? 0) + use(reader));
   const totalOf = (reader: Admitted): number => used.get(reader.client) ?? 0;
@@ -107,11 +120,18 @@ function overShare(readers: ReadonlySet<Admitted>, use: Use, client: string, wan
 
 export function createReaders(
   nowMs: () => Ms = () => performance.now(),
-  { readersMax, bytesMax, largeBytesMax, clientOf }: ReadBudget = apiBudget,
-): AdmitReader {
+  { readersMax, bytesMax, largeBytesMax, clientOf, yieldsTo }: ReadBudget = apiBudget,
+): Readers {
   const memory = createReadMemory();
   const admitted = new Set<Admitted>();
+  const listeners: (() => void)[] = [];
   let usedBytes = 0;
+
+  /** Small responses keep their own part, however much the other readers take. */
+  function leftOf(limit: number): number {
+    if (!yieldsTo) return limit;
+    return limit - Math.min(yieldsTo.readers.usedBytes(), largeBytesMax - yieldsTo.bytesMin);
+  }
 
   function makeRoom(fits: () => boolean, inTheWay: () => Admitted | undefined): void {
     for (const { response, movedMs, release } of admitted) {
@@ -128,7 +148,14 @@ export function createReaders(
     }
   }
 
-  return (exchange) => {
+  yieldsTo?.readers.onGrown(() =>
+    makeRoom(
+      () => usedBytes <= leftOf(bytesMax),
+      () => overShare(admitted, (reader) => reader.bytes, null, 0),
+    ),
+  );
+
+  const admit: AdmitReader = (exchange) => {
     const { request } = exchange;
     const { socket } = request.raw;
     const response = exchange.reply.raw;
@@ -160,7 +187,7 @@ export function createReaders(
 
     /** A refusal frees the reader's bytes at once, so one of several listings gets through. */
     function take(bytes: number): void {
-      const limit = own.bytes + bytes > mebibyte ? largeBytesMax : bytesMax;
+      const limit = leftOf(own.bytes + bytes > mebibyte ? largeBytesMax : bytesMax);
       try {
         makeRoom(
           () => usedBytes + bytes <= limit,
@@ -174,6 +201,7 @@ export function createReaders(
       usedBytes += bytes;
       own.bytes += bytes;
       own.movedMs = nowMs();
+      for (const listener of listeners) listener();
     }
 
     const reader: Reader = {
@@ -207,12 +235,16 @@ export function createReaders(
     byResponse.set(response, reader);
     return reader;
   };
+  return Object.assign(admit, {
+    usedBytes: () => usedBytes,
+    onGrown: (listener: () => void) => void listeners.push(listener),
+  });
 }
 
-const byAgent = new WeakMap<object, AdmitReader>();
+const byAgent = new WeakMap<object, Readers>();
 
 /** The readers of all routes of this agent. */
-export function readersOf(agent: object): AdmitReader {
+export function readersOf(agent: object): Readers {
   const readers = byAgent.get(agent) ?? createReaders();
   byAgent.set(agent, readers);
   return readers;

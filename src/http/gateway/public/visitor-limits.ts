@@ -1,7 +1,13 @@
 /** The limits of anonymous visitors. The public gateway and the S3 port share them. */
 import type { Socket } from 'node:net';
 import type { GatewayConfig } from '../../../node/config/gateway-schema.ts';
-import { type AdmitReader, createReaders, type ReadBudget } from '../../server/readers.ts';
+import {
+  type AdmitReader,
+  apiBudget,
+  createReaders,
+  type ReadBudget,
+  readersOf,
+} from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
 import {
   type BlockPace,
@@ -11,12 +17,12 @@ import {
   visitorOf,
 } from './visitors.ts';
 
-const budget: ReadBudget = {
+const budgetOf = (agent: object): ReadBudget => ({
+  ...apiBudget,
   readersMax: 1024,
-  bytesMax: 320 * 1024 * 1024,
-  largeBytesMax: 256 * 1024 * 1024,
+  yieldsTo: { readers: readersOf(agent), bytesMin: 16 * 1024 * 1024 },
   clientOf: ({ request }) => visitorOf(request.ip ?? ''),
-};
+});
 
 type VisitorConfig = Pick<GatewayConfig, 'proxies' | 'requestsPerVisitor'>;
 
@@ -29,7 +35,10 @@ export interface VisitorLimits {
   readonly pace: BlockPace;
 }
 
-function createVisitorLimits({ proxies, requestsPerVisitor }: VisitorConfig): VisitorLimits {
+function createVisitorLimits(
+  agent: object,
+  { proxies, requestsPerVisitor }: VisitorConfig,
+): VisitorLimits {
   const takeTurn = createTurns(requestsPerVisitor);
   return {
     countConnection: limitConnections(proxies),
@@ -45,7 +54,7 @@ function createVisitorLimits({ proxies, requestsPerVisitor }: VisitorConfig): Vi
       reply.raw.once('close', end);
       takeTurn(request.ip ?? '', ended.signal, start);
     },
-    admitReader: createReaders(undefined, budget),
+    admitReader: createReaders(undefined, budgetOf(agent)),
     pace: createBlockPace(),
   };
 }
@@ -53,7 +62,7 @@ function createVisitorLimits({ proxies, requestsPerVisitor }: VisitorConfig): Vi
 const byAgent = new WeakMap<object, VisitorLimits>();
 
 export function visitorLimitsOf(agent: object, config: VisitorConfig): VisitorLimits {
-  const limits = byAgent.get(agent) ?? createVisitorLimits(config);
+  const limits = byAgent.get(agent) ?? createVisitorLimits(agent, config);
   byAgent.set(agent, limits);
   return limits;
 }

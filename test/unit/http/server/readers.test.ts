@@ -45,7 +45,7 @@ async function serve(budget?: ReadBudget) {
     const answers = await Promise.all(Array.from({ length: count }, () => download(bytes)));
     return answers.filter(({ statusCode }) => statusCode === 200).length;
   }
-  return { clock, admitted, download, countAdmitted };
+  return { admit, clock, admitted, download, countAdmitted };
 }
 
 test('large downloads leave room for small ones, and both are limited', async () => {
@@ -113,6 +113,23 @@ test.each([
   for (client of ['a', 'b', 'c', 'a', 'b']) counts.push(await countAdmitted(8, large));
   expect(counts).toEqual([6, 3, 2, 0, 0]);
   expect(admitted.filter(({ reader }) => !reader.signal.aborted)).toHaveLength(6);
+});
+
+test("visitors get what the API's readers leave, and never end one of those", async () => {
+  const budget = { ...tight, bytesMax: 11 * 2 ** 20 };
+  const api = await serve(budget);
+  const yieldsTo = { readers: api.admit, bytesMin: 2 * 2 ** 20 };
+  const visitors = await serve({ ...budget, yieldsTo });
+  const running = ({ admitted }: typeof api) => admitted.filter((one) => !one.response.destroyed);
+  expect(await api.countAdmitted(2, large)).toBe(2);
+  expect(await visitors.countAdmitted(8, large)).toBe(4);
+  expect(await api.countAdmitted(1, 1000)).toBe(1);
+  expect(running(visitors)).toHaveLength(4);
+  expect(await api.countAdmitted(8, large)).toBe(4);
+  expect(running(visitors)).toHaveLength(1);
+  expect(await visitors.countAdmitted(1, large)).toBe(0);
+  expect(await visitors.countAdmitted(5, 1000)).toBe(5);
+  expect(running(api)).toHaveLength(7);
 });
 
 test('an archive of folders is not built ahead of its reader', async () => {
