@@ -263,6 +263,14 @@ function leafBytesOf(entry: UnixFSEntry): Uint8Array | undefined {
   return entry.type === 'file' && entry.node.Links.length === 0 ? entry.unixfs.data : undefined;
 }
 
+/** Frees the buffer of a piece that fills at most half of it, and returns a copy instead. */
+function trimmed(piece: Uint8Array): Uint8Array {
+  if (2 * piece.length > piece.buffer.byteLength) return piece;
+  const copy = new Uint8Array(piece);
+  (piece.buffer as ArrayBuffer).transfer(0);
+  return copy;
+}
+
 /**
  * The file's bytes in order. A directory is refused with `bad-request`. The buffer of each piece
  * belongs to the caller. That of a large leaf is not a copy, so a read that waits holds no other.
@@ -287,7 +295,7 @@ export async function* readFile(
   const load: Opened['load'] = (cid) => opened.load(cid).then(noteLeaf);
   for await (const piece of bytesOf(deps, { ...opened, load }, where.span)) {
     const isOwn = piece.length >= lentBytesMin && leafBuffers.has(piece.buffer);
-    yield isOwn ? piece : new Uint8Array(piece);
+    yield isOwn ? trimmed(piece) : new Uint8Array(piece);
   }
 }
 

@@ -18,6 +18,8 @@ const aheadMax = 2 * readAhead;
 const slowMs: Ms = 500;
 /** It counts as slow for this many pieces, because a socket takes several at once. */
 const slowPieces = 4;
+/** In a crowd, a read yields this much of a leaf, and loads the leaf again for the rest. */
+export const crowdedPieceBytes = 512 * 1024;
 /** Parts that wait for their turn count towards the shared memory beyond this number. */
 const freeParts = 8192;
 const partBytes = 512;
@@ -31,6 +33,8 @@ interface Part {
   readonly at: number;
   readonly bytes: number;
   readonly cid: CID;
+  /** Where the read goes on in the file, if it has yielded the beginning of this leaf. */
+  readonly resumeAt?: number;
   /** Set if it is read ahead. */
   loading?: Promise<UnixFSEntry>;
 }
@@ -94,15 +98,21 @@ export async function* fileBytes(
     for (const child of below.reverse())
       if (child.at < end && child.at + child.bytes > start && child.bytes > 0) parts.push(child);
     mustResize(share, partsBytes() + ahead * aheadBlockBytes);
+    const isCrowded = end - start > aheadBlockBytes && share.joinCrowd();
     // Blocks arrive in request order, and the top of the stack is needed next.
-    for (const soon of slowLeft > 0 ? [] : parts.slice(-readAhead).reverse()) {
+    for (const soon of slowLeft > 0 || isCrowded ? [] : parts.slice(-readAhead).reverse()) {
       if (soon.loading !== undefined) continue;
       if (ahead >= aheadMax || !share.resize(partsBytes() + (ahead + 1) * aheadBlockBytes)) break;
       ahead += 1;
       soon.loading = load(soon.cid);
       soon.loading.catch(() => undefined); // thrown later, if the part is read
     }
-    const wanted = own.subarray(Math.max(0, start - part.at), Math.max(0, end - part.at));
+    const from = part.resumeAt ?? Math.max(start, part.at);
+    let wanted = own.subarray(from - part.at, Math.max(0, end - part.at));
+    if (isCrowded && entry !== file && below.length === 0 && wanted.length > crowdedPieceBytes) {
+      wanted = wanted.subarray(0, crowdedPieceBytes);
+      parts.push({ at: part.at, bytes: part.bytes, cid: part.cid, resumeAt: from + wanted.length });
+    }
     blocksLeft += wanted.length / bytesPerBlockMin;
     if (wanted.length === 0) continue;
     const yieldedMs = performance.now();

@@ -7,10 +7,14 @@ import { AgentError } from '../../base/error.ts';
 const sharedBytesMax = 32 * 1024 * 1024;
 /** What a block that is read ahead counts for. Its parent's claim of its size may be wrong. */
 export const aheadBlockBytes = 1024 * 1024;
+/** This many reads may each keep a whole block for their client. */
+const uncrowdedMax = 128;
 
 export interface ReadShare {
   /** Sets this read's use. Returns false, and changes nothing, if the others leave too little. */
   resize(bytes: number): boolean;
+  /** Counts this read among those of large blocks, and returns whether there are too many. */
+  joinCrowd(): boolean;
   /** Gives everything back. The share then stays empty. */
   close(): void;
 }
@@ -21,10 +25,12 @@ export interface ReadMemory {
 
 export function createReadMemory(bytesMax = sharedBytesMax): ReadMemory {
   let usedBytes = 0;
+  let crowd = 0;
   return {
     share: () => {
       let ownBytes = 0;
       let isClosed = false;
+      let isInCrowd = false;
       const resize = (bytes: number): boolean => {
         if (bytes > ownBytes && (isClosed || usedBytes + bytes - ownBytes > bytesMax)) return false;
         usedBytes += bytes - ownBytes;
@@ -33,7 +39,13 @@ export function createReadMemory(bytesMax = sharedBytesMax): ReadMemory {
       };
       return {
         resize,
+        joinCrowd: () => {
+          if (!isInCrowd && !isClosed) crowd += 1;
+          isInCrowd = true;
+          return crowd > uncrowdedMax;
+        },
         close: () => {
+          if (isInCrowd && !isClosed) crowd -= 1;
           isClosed = true;
           resize(0);
         },

@@ -24,6 +24,7 @@ import { createOwnBuffers, createSpares, lentBytesMin } from '../../system/lent-
 import { limitOldGeneration } from '../../system/old-generation.ts';
 import type { AddEntry, MemberFacts, PinStatus } from '../api.ts';
 import { openContentService } from '../content-service.ts';
+import { crowdedPieceBytes } from '../formats/file-bytes.ts';
 import type { ReadOptions } from '../reads.ts';
 import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
@@ -142,6 +143,7 @@ function countStream(stream: MessagePort): void {
 async function sendFrom(
   stream: MessagePort,
   work: (writer: PartWriter, signal: AbortSignal) => Promise<void>,
+  windowBytes: number = partBytesMax,
 ): Promise<void> {
   countStream(stream);
   const abort = new AbortController();
@@ -149,7 +151,7 @@ async function sendFrom(
   // There may be many readers, and each may stall with a full window.
   const writer = createPartWriter(stream, {
     onProgress: () => undefined,
-    windowBytes: partBytesMax,
+    windowBytes,
   });
   try {
     await work(writer, abort.signal);
@@ -221,14 +223,18 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
     answers: agent.receive,
     peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
     cat: (where, timeoutMs, stream) =>
-      sendFrom(stream, async (writer, signal) => {
-        const pieces = service.cat(where, { timeoutMs, signal, allocate: spares.take });
-        for await (const piece of swept(pieces)) {
-          await handOver(writer, piece);
-          // The next piece would wait here for as long as a slow reader likes.
-          await writer.ready();
-        }
-      }),
+      sendFrom(
+        stream,
+        async (writer, signal) => {
+          const pieces = service.cat(where, { timeoutMs, signal, allocate: spares.take });
+          for await (const piece of swept(pieces)) {
+            await handOver(writer, piece);
+            // The next piece would wait here for as long as a slow reader likes.
+            await writer.ready();
+          }
+        },
+        crowdedPieceBytes,
+      ),
     catEach: sendingBytes(service.catEach),
     blockBatch: sendingBytes(service.blockBatch),
     car: sendingBytes(service.car),

@@ -1,6 +1,7 @@
 /** The work and the memory of a read are bounded, whatever the shape of its DAG. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
+import type { Span } from '../../../src/content/api.ts';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
 import { createReadMemory } from '../../../src/content/formats/read-memory.ts';
 import { carStream } from '../../../src/content/formats/scoped-car.ts';
@@ -34,7 +35,7 @@ function open(blocks: readonly [Block, ...Block[]], loadsMax: number) {
     abort,
     loads: () => loads,
     ls: () => listingOf((onPage) => listTree(deps, where, options, onPage)),
-    cat: () => readFile(deps, where, options),
+    cat: (span?: Span) => readFile(deps, { ...where, span }, options),
     car: (bytes: [number, number]) =>
       carStream(
         (cid) => read(blockKey(cid)),
@@ -155,4 +156,24 @@ test('the pieces of a file can be handed over, although its blocks are shared', 
   }
   expect(pieces).toEqual([text, text]);
   expect(big.bytes).toHaveLength(text.length);
+});
+
+test('in a crowd a read holds half a block, and yields the same bytes', async () => {
+  const size = 2 ** 20;
+  const text = Buffer.alloc(size, 'abcdefg').toString();
+  const big = rawBlock(text);
+  const { cat } = open([fileBlock([big, big, big], size), big], Infinity);
+  async function largestBufferOf(offset: number, length: number): Promise<number> {
+    const pieces = await Array.fromAsync(cat({ offset, length }));
+    const wanted = text.repeat(3).slice(offset, offset + length);
+    expect(Buffer.concat(pieces).equals(Buffer.from(wanted))).toBe(true);
+    return Math.max(...pieces.map(({ buffer }) => buffer.byteLength));
+  }
+  const crowd = Array.from({ length: 128 }, () => cat());
+  for (const reader of crowd) await reader.next();
+  expect(await largestBufferOf(0, 3 * size)).toBe(size / 2);
+  expect(await largestBufferOf(5, 2.5 * size)).toBe(size / 2);
+  expect(await largestBufferOf(size - 1, size + 2)).toBe(size / 2);
+  await crowd[0]?.return(undefined);
+  expect(await largestBufferOf(0, 3 * size)).toBe(size);
 });
