@@ -5,14 +5,14 @@ import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import type { Span } from '../../content/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
-import { giveBack, isLent, lend } from '../../system/lent-buffers.ts';
+import { giveBack, isLent, lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import { contentRangeOf, multipartOf, spansOf } from './ranges.ts';
 import { type Reader, readerOf } from './readers.ts';
 import type { Exchange } from './route.ts';
 
 const sliceBytes = 256 * 1024;
 /** Beyond this many downloads, memory counts for more than the time of a copy. */
-const uncrowdedMax = 64;
+const uncrowdedMax = 16;
 
 let downloads = 0;
 
@@ -75,16 +75,35 @@ async function writeBlock(
   }
 }
 
-/** Replaces a lent block with copies of its slices, each of which is freed once it is sent. */
+/** Replaces a lent block with copies of its pieces, each of which can be freed alone. */
 function takeApart(block: Uint8Array): Uint8Array[] {
-  const slices: Uint8Array[] = [];
-  for (let at = 0; at < block.length; at += sliceBytes) {
-    const slice = new Uint8Array(block.subarray(at, at + sliceBytes));
-    lend(slice.buffer, () => void slice.buffer.transfer(0));
-    slices.push(slice);
+  const pieces: Uint8Array[] = [];
+  for (let at = 0; at < block.length; at += lentBytesMin) {
+    const piece = new Uint8Array(block.subarray(at, at + lentBytesMin));
+    lend(piece.buffer, () => void piece.buffer.transfer(0));
+    pieces.push(piece);
   }
-  giveBack(block);
-  return slices;
+  // A block that is given back would wait, beside its copy, until the busy content thread takes it.
+  (block.buffer as ArrayBuffer).transfer(0);
+  return pieces;
+}
+
+/**
+ * Like `writeBlock`, but holds only what is still to be sent. If the client leaves, that is freed at
+ * once: its room goes to the next download long before a garbage collection.
+ */
+async function writeInPieces(
+  response: ServerResponse,
+  block: Uint8Array,
+  reader: Reader,
+): Promise<void> {
+  const unsent = takeApart(block);
+  try {
+    for (let piece = unsent.shift(); piece !== undefined; piece = unsent.shift())
+      await writeBlock(response, piece, reader);
+  } finally {
+    for (const piece of unsent) giveBack(piece);
+  }
 }
 
 /**
@@ -95,9 +114,13 @@ export const blockByBlock: OpenBody = async (reply, source) => {
   const { raw: response } = reply;
   async function* reserved(): AsyncGenerator<Uint8Array> {
     for await (const block of swept(source, isLent)) {
-      readerOf(response).reserveBlock(block.length);
-      if (downloads > uncrowdedMax && isLent(block)) yield* takeApart(block);
-      else yield block;
+      try {
+        readerOf(response).reserveBlock(block.length);
+      } catch (thrown) {
+        giveBack(block);
+        throw thrown;
+      }
+      yield block;
     }
   }
   const blocks = reserved();
@@ -107,8 +130,10 @@ export const blockByBlock: OpenBody = async (reply, source) => {
     downloads += 1;
     try {
       response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
-      for (; next.done !== true; next = await blocks.next())
-        await writeBlock(response, next.value, readerOf(response));
+      for (; next.done !== true; next = await blocks.next()) {
+        const write = downloads > uncrowdedMax && isLent(next.value) ? writeInPieces : writeBlock;
+        await write(response, next.value, readerOf(response));
+      }
       response.end();
     } catch {
       // The status is sent, so only a cut tells the client that the body is incomplete.

@@ -6,6 +6,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -42,6 +43,10 @@ const listedEntryBytes = 1024;
 /** So one listing of any size fits, and a second one as large does not. */
 const listingBytesMax = 176 * mebibyte;
 const stalledMs: Ms = 30_000;
+const roomEveryMs: Ms = 50;
+const roomMsMax: Ms = 20_000;
+/** Readers that wait leave the other places to small responses. */
+const waitingShareMax = 0.9;
 /** Every response ends with it, and a stack trace for each would be costly. */
 const gone = new AgentError('stopped', 'the client has left');
 
@@ -51,6 +56,8 @@ export interface Reader {
   readonly share: ReadShare;
   /** Reserves room for a body that is sent whole, or block by block. Throws `overloaded`. */
   reserve(bodyBytes: number): void;
+  /** Like `reserve`, but waits up to 20 s for room, unless too many readers wait already. */
+  reserveSoon(bodyBytes: number): Promise<void>;
   /** Reserves more if this block is larger than the usual ones. Throws `overloaded`. */
   reserveBlock(blockBytes: number): void;
   /** Reserves the buffers of a piped body, such as an archive. Throws `overloaded`. */
@@ -148,12 +155,19 @@ export function createReaders(
     }
   }
 
-  yieldsTo?.readers.onGrown(() =>
+  function shrinkTo(limit: number, use: Use): void {
+    const used = (): number => admitted.values().reduce((sum, reader) => sum + use(reader), 0);
     makeRoom(
-      () => usedBytes <= leftOf(bytesMax),
-      () => overShare(admitted, (reader) => reader.bytes, null, 0),
-    ),
-  );
+      () => usedBytes <= limit || used() <= limit,
+      () => overShare(admitted, use, null, 0),
+    );
+  }
+
+  yieldsTo?.readers.onGrown(() => {
+    // Half of the small responses' part is slack, so that a few small reads end no download.
+    shrinkTo(leftOf((largeBytesMax + bytesMax) / 2), ({ bytes }) => (bytes > mebibyte ? bytes : 0));
+    shrinkTo(leftOf(bytesMax), ({ bytes }) => bytes);
+  });
 
   const admit: AdmitReader = (exchange) => {
     const { request } = exchange;
@@ -210,6 +224,16 @@ export function createReaders(
       reserve: (bodyBytes) => {
         ended.signal.throwIfAborted();
         if (request.method !== 'HEAD') take(heldBytesOf(bodyBytes));
+      },
+      reserveSoon: async (bodyBytes) => {
+        const mayWait = admitted.size <= waitingShareMax * readersMax;
+        for (let waitedMs = 0; ; waitedMs += roomEveryMs)
+          try {
+            return reader.reserve(bodyBytes);
+          } catch (thrown) {
+            if (!mayWait || ended.signal.aborted || waitedMs >= roomMsMax) throw thrown;
+            await sleep(roomEveryMs);
+          }
       },
       reserveBlock: (blockBytes) => {
         ended.signal.throwIfAborted();

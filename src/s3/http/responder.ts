@@ -1,13 +1,12 @@
 /** Finds the caller and the operation of an S3 request, and runs it. */
 import type { Readable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Agent } from '../../http/agent.ts';
 import { type VisitorLimits, visitorLimitsOf } from '../../http/gateway/public/visitor-limits.ts';
 import { endWhenRefused } from '../../http/server/access.ts';
 import { auditChange } from '../../http/server/audit-trail.ts';
-import { type Reader, readersOf } from '../../http/server/readers.ts';
+import { readersOf } from '../../http/server/readers.ts';
 import {
   hasSmallBody,
   reading,
@@ -39,8 +38,6 @@ import type { S3Request } from './request.ts';
 import { escapedPath } from './signature.ts';
 
 const modeKeptMs: Ms = 100;
-const roomEveryMs: Ms = 50;
-const roomMsMax: Ms = 20_000;
 const neverAborted = new AbortController().signal;
 
 export interface S3Exchange extends Exchange {
@@ -80,17 +77,6 @@ async function* bodyOf({ request, reply }: Exchange, body: Readable): AsyncGener
   } catch {
     throw new S3Error('IncompleteBody', 'the body broke off before its end');
   }
-}
-
-/** Clients of S3 download many parts at once, and give up after a few refusals. */
-async function reserveSoon(reader: Reader, bytes: number): Promise<void> {
-  for (let waitedMs = 0; ; waitedMs += roomEveryMs)
-    try {
-      return reader.reserve(bytes);
-    } catch (thrown) {
-      if (reader.signal.aborted || waitedMs >= roomMsMax) throw thrown;
-      await sleep(roomEveryMs);
-    }
 }
 
 /** A node that applies no more entries can serve no request, and says so at once. */
@@ -138,7 +124,8 @@ async function runSigned(
       refusal = thrown;
     }),
     async *read(cid, span) {
-      await reserveSoon(readersOf(agent)(exchange), span.length);
+      // Clients of S3 download many parts at once, and give up after a few refusals.
+      await readersOf(agent)(exchange).reserveSoon(span.length);
       endWhenRefused(reply.raw, () => tokens.callerOfKey(caller.id));
       yield* agent.reads.cat(cid, '', { span });
     },

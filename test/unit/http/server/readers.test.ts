@@ -128,8 +128,20 @@ test("visitors get what the API's readers leave, and never end one of those", as
   expect(await api.countAdmitted(8, large)).toBe(4);
   expect(running(visitors)).toHaveLength(1);
   expect(await visitors.countAdmitted(1, large)).toBe(0);
-  expect(await visitors.countAdmitted(5, 1000)).toBe(5);
+  expect(await visitors.countAdmitted(2, 500_000)).toBe(2);
   expect(running(api)).toHaveLength(7);
+});
+
+test('a download waits for room, but not in one of the last places', async () => {
+  const { admitted, countAdmitted } = await serve({ ...tight, readersMax: 10 });
+  await countAdmitted(6, large);
+  await countAdmitted(3, 0);
+  const waiting = admitted[8]?.reader.reserveSoon(large);
+  await countAdmitted(1, 0);
+  const refused = admitted[9]?.reader.reserveSoon(large);
+  for (const { response } of admitted.slice(0, 2)) response.destroy();
+  await expect(refused).rejects.toMatchObject({ code: 'overloaded' });
+  await expect(waiting).resolves.toBeUndefined();
 });
 
 test('an archive of folders is not built ahead of its reader', async () => {
