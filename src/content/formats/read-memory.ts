@@ -7,8 +7,8 @@ import { AgentError } from '../../base/error.ts';
 const sharedBytesMax = 32 * 1024 * 1024;
 /** What a block that is read ahead counts for. Its parent's claim of its size may be wrong. */
 export const aheadBlockBytes = 1024 * 1024;
-/** This many reads may each keep a whole block for their client. */
-const uncrowdedMax = 128;
+/** This many reads may each keep a whole block for their client. An agent has up to three crowds. */
+const uncrowdedMax = 64;
 
 export interface ReadShare {
   /** Sets this read's use. Returns false, and changes nothing, if the others leave too little. */

@@ -89,8 +89,8 @@ function takeApart(block: Uint8Array): Uint8Array[] {
 }
 
 /**
- * Like `writeBlock`, but holds only what is still to be sent. If the client leaves, that is freed at
- * once: its room goes to the next download long before a garbage collection.
+ * Like `writeBlock`, but holds only what is still to be sent. If the client leaves, that is freed
+ * at once: its room goes to the next download long before a garbage collection.
  */
 async function writeInPieces(
   response: ServerResponse,

@@ -156,7 +156,7 @@ export function createReaders(
   }
 
   function shrinkTo(limit: number, use: Use): void {
-    const used = (): number => admitted.values().reduce((sum, reader) => sum + use(reader), 0);
+    const used = (): number => [...admitted].reduce((sum, reader) => sum + use(reader), 0);
     makeRoom(
       () => usedBytes <= limit || used() <= limit,
       () => overShare(admitted, use, null, 0),

@@ -169,7 +169,7 @@ test('in a crowd a read holds half a block, and yields the same bytes', async ()
     expect(Buffer.concat(pieces).equals(Buffer.from(wanted))).toBe(true);
     return Math.max(...pieces.map(({ buffer }) => buffer.byteLength));
   }
-  const crowd = Array.from({ length: 128 }, () => cat());
+  const crowd = Array.from({ length: 64 }, () => cat());
   for (const reader of crowd) await reader.next();
   expect(await largestBufferOf(0, 3 * size)).toBe(size / 2);
   expect(await largestBufferOf(5, 2.5 * size)).toBe(size / 2);
