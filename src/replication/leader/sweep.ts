@@ -13,6 +13,8 @@ import type { LeaderContext } from './api.ts';
 const everyMs: Ms = 60_000;
 /** In a quiet cluster, sweeps take at most this share of the time. */
 const shareMax = 1 / 20;
+/** Pins that fit the first page are swept much sooner, but not in every round of a busy cluster. */
+const apartMsPerPin: Ms = 10;
 
 export interface Situation {
   readonly nodeStates: readonly NodeState[];
@@ -72,11 +74,14 @@ export function createSweep({ query, runtime, limits }: LeaderContext): Sweep {
     return next === null ? null : { kind, after: next };
   }
 
+  function isDue({ pins }: Survey): boolean {
+    if (isRepeated || runtime.nowMs() >= dueMs) return true;
+    return pins <= limits.firstPins && runtime.nowMs() - begunMs >= pins * apartMsPerPin;
+  }
+
   return {
     *next(situation) {
-      const isDue =
-        isRepeated || runtime.nowMs() >= dueMs || situation.survey.pins <= limits.firstPins;
-      if (pass === null && isDue) {
+      if (pass === null && isDue(situation.survey)) {
         pass = { kind: 'first', after: null };
         begunMs = runtime.nowMs();
         isRepeated = false;

@@ -42,6 +42,19 @@ test('a right to act that ends while the leader plans carries nothing out', () =
   expect(seen.entries).toEqual([]);
 });
 
+test('a small catalog is not read whole for each change', () => {
+  const { settle, seen, catalog, post, pass } = startLeader(pairs(200));
+  settle();
+  const before = seen.examined;
+  for (let at = 0; at < 20; at++) {
+    catalog.allocate(cidAt(at), { peers: ['a', 'c'], reason: 'below-min' });
+    post({ type: 'applied' });
+    pass(250);
+  }
+  expect(seen.examined - before).toBeGreaterThanOrEqual(200);
+  expect(seen.examined - before).toBeLessThan(700);
+});
+
 test('an expired pin is removed', () => {
   const { settle, machine } = startLeader([pinRecord('x', ['a'], { expiresAtMs: 8000 })]);
   settle();
