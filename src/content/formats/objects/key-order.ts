@@ -15,6 +15,7 @@ import {
   folderEntriesMax,
   type NodeReader,
 } from '../folder-nodes.ts';
+import type { EntryNode } from './object-node.ts';
 import type { ListedObject } from './stored-object.ts';
 
 const keptMs: Ms = 60_000;
@@ -37,6 +38,8 @@ export interface OrderedEntry {
   readonly entry: CompactEntry;
   /** What a listing has read of this file, so that the next one need not read it. */
   facts: Omit<ListedObject, 'key'> | null;
+  /** The same for a folder, whose block may have thousands of links. */
+  folder: EntryNode | null;
 }
 
 /** All entries of a folder from `from` up to the last of `entries`. */
@@ -47,6 +50,13 @@ interface Window {
   /** Some links of the folder, by which a later version finds it. None if it can't be updated. */
   readonly marks: readonly WalkKey[];
 }
+
+const unread = (order: string, entry: CompactEntry): OrderedEntry => ({
+  order,
+  entry,
+  facts: null,
+  folder: null,
+});
 
 const linksOf = ({ isShard, shards, entries }: FolderNode): readonly WalkKey[] =>
   isShard ? shards : entries.length < comparedEntriesMin ? [] : entries.map(({ cid }) => cid);
@@ -74,7 +84,7 @@ function withDifference(old: Window, { removed, added }: FolderDifference): Orde
     const order = orderKeyOf(entry.name);
     const at = placeOf(entries, order);
     if (entries[at]?.order === order) return null;
-    entries.splice(at, 0, { order, entry, facts: null });
+    entries.splice(at, 0, unread(order, entry));
   }
   return entries;
 }
@@ -109,7 +119,7 @@ export function createKeyOrder(windowMax = folderEntriesMax): KeyOrder {
       for (const entry of page) {
         const order = orderKeyOf(entry.name);
         if (order < from || (end !== undefined && order >= end)) continue;
-        if (entries.push({ order, entry, facts: null }) <= windowMax) continue;
+        if (entries.push(unread(order, entry)) <= windowMax) continue;
         from = wanted;
         entries = entries.filter((one) => one.order >= wanted).sort(byOrder);
         end = entries.splice(Math.ceil(windowMax / 2))[0]?.order ?? end;

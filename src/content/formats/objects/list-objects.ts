@@ -38,11 +38,6 @@ export interface ListingDeps {
   readonly source: NodeSource;
 }
 
-/** A file has its facts, and a folder its node. */
-interface Child extends OrderedEntry {
-  readonly node?: EntryNode;
-}
-
 /** The part of a folder that is walked. */
 interface Range {
   readonly folder: WalkKey;
@@ -61,7 +56,9 @@ type Items = AsyncGenerator<readonly Item[]>;
 
 const isName = ({ name }: CompactEntry): boolean => !/^\.{0,2}$|\//.test(name);
 
-const isFolder = ({ node }: Child): boolean => node !== undefined;
+const isFolder = ({ folder }: OrderedEntry): boolean => folder !== null;
+
+const isRead = (entry: OrderedEntry): boolean => entry.facts !== null || isFolder(entry);
 
 /** The names that sort up to `after`, although their keys as folders may not. */
 function namesAround(after: string): string[] {
@@ -77,25 +74,29 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
   async function readChild(
     ordered: OrderedEntry,
     block: Uint8Array | null | undefined,
-  ): Promise<Child | null> {
+  ): Promise<OrderedEntry | null> {
     const { entry } = ordered;
     const node = block ? decodeEntryNode(block) : await entryNodeOf(cidOfWalkKey(entry.cid), load);
     if (node === null || !isName(entry)) return null;
-    if (node.type === 'folder') return { ...ordered, node };
+    if (node.type === 'folder') {
+      // No listing shows the metadata, which may have kilobytes.
+      ordered.folder = { ...node, info: null };
+      return ordered;
+    }
     const { bytes, modifiedAtMs, etag } = await objectOf('', entry, node);
     ordered.facts = { bytes, modifiedAtMs, etag };
     return ordered;
   }
 
-  async function childrenOf(page: readonly OrderedEntry[]): Promise<readonly Child[]> {
-    const unread = page.filter(({ facts }) => facts === null);
+  async function childrenOf(page: readonly OrderedEntry[]): Promise<readonly OrderedEntry[]> {
+    const unread = page.filter((one) => !isRead(one));
     if (unread.length === 0) return page;
     const unsized = unread.filter(({ entry }) => !entry.isSized).map(({ entry }) => entry.cid);
     const peeked = peek?.(unsized) ?? [];
     let next = 0;
     const children = await Promise.all(
       page.map((one) =>
-        one.facts ? one : readChild(one, one.entry.isSized ? null : peeked[next++]),
+        isRead(one) ? one : readChild(one, one.entry.isSized ? null : peeked[next++]),
       ),
     );
     return children.filter((child) => child !== null);
@@ -106,7 +107,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     folder,
     namePrefix,
     after,
-  }: Range): AsyncGenerator<readonly Child[]> {
+  }: Range): AsyncGenerator<readonly OrderedEntry[]> {
     const fits = ({ order: name }: OrderedEntry): boolean => name.startsWith(namePrefix);
     for (const name of namesAround(after))
       for await (const page of order.pagesFrom(reader, folder, name, 1)) {
@@ -133,21 +134,21 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     return listedOf(key, node, link, load);
   }
 
-  async function* folderItems(range: Range, child: Child): Items {
+  async function* folderItems(range: Range, child: OrderedEntry): Items {
     const own = `${child.order}/`;
     const path = `${range.path}${child.entry.name}/`;
     const isAhead = own > range.after;
     if (query.delimiter === '/') return yield isAhead ? [path] : [];
     if (range.depth >= depthMax || !(isAhead || range.after.startsWith(own))) return;
-    if (isAhead && child.node && isMarker(child.node))
-      yield [await objectOf(path, child.entry, child.node)];
+    if (isAhead && child.folder && isMarker(child.folder))
+      yield [await objectOf(path, child.entry, child.folder)];
     const after = isAhead ? '' : range.after.slice(own.length);
     yield* walk({ folder: child.entry.cid, path, namePrefix: '', after, depth: range.depth + 1 });
   }
 
   async function* walk(range: Range): Items {
     /** The folder `a` comes after the file `a.txt`. The last of these is the next one due. */
-    const folders: Child[] = [];
+    const folders: OrderedEntry[] = [];
     let previous: string | undefined;
     for await (const page of candidatesOf(range)) {
       const objects: ListedObject[] = [];
@@ -157,7 +158,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
         previous = child.order;
         for (let due = folders.at(-1); due && `${due.order}/` < child.order; due = folders.at(-1)) {
           yield objects.splice(0);
-          yield* folderItems(range, folders.pop() as Child);
+          yield* folderItems(range, folders.pop() as OrderedEntry);
         }
         if (child.facts === null) folders.push(child);
         else if (child.order > range.after)

@@ -143,3 +143,12 @@ test.each([
     if (count !== 915) expect(tree.listed).not.toContain(tree.objectCid);
   }
 });
+
+test('a repeated listing does not read the subfolders again', async () => {
+  const tree = createBucketTree();
+  await tree.change(...Array.from({ length: 20 }, (_, n) => tree.put(`${n}/${n}`)));
+  const first = await tree.list({ limit: 50 });
+  tree.listed.clear();
+  expect(await tree.list({ limit: 50 })).toEqual(first);
+  expect(tree.listed.size).toBeLessThanOrEqual(1);
+});
