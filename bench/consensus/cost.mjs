@@ -10,6 +10,8 @@ import { median, row } from '../harness/figures.mjs';
 
 /** Followers apply, and holders release passed states, within this time. */
 const settleMs = 2000;
+/** A restarted node checks its store within this time. Those steps belong to no failover. */
+const restartMs = 5000;
 const listedMin = 0.05;
 
 const divided = (steps, by) =>
@@ -30,6 +32,7 @@ async function failover({ cluster, take, writeAt }) {
   const steps = await take();
   cluster.start(leader);
   await cluster.voters(cluster.nodes.length);
+  await wait(restartMs);
   return steps;
 }
 
