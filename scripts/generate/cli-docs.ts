@@ -5,7 +5,7 @@ import { watchFlags } from '../../src/cli/act.ts';
 import { withConnection } from '../../src/cli/connection.ts';
 import { type ExitName, exitCodes } from '../../src/cli/exit-code.ts';
 import { commandsIn, fullNameOf as nameOf } from '../../src/cli/help.ts';
-import { examples, lookAlikesOf, topics } from '../../src/cli/help-texts.ts';
+import { topics } from '../../src/cli/help-texts.ts';
 import { processIo } from '../../src/cli/io.ts';
 import { createProgram } from '../../src/cli/program.ts';
 
@@ -62,14 +62,6 @@ function rowsOf(command: Command): Row[] {
 
 const item = ([term, meaning]: Row): string => `- ${term}: ${meaning}`;
 
-/** A group's notes, such as those of `token`, go with its first command. */
-function notedName(command: Command): string {
-  const { parent } = command;
-  return parent?.parent && parent.commands[0] === command && lookAlikesOf(nameOf(parent)).length > 0
-    ? nameOf(parent)
-    : nameOf(command);
-}
-
 /** By its line, the first command that has each argument and option. */
 type Explained = Map<string, string>;
 
@@ -93,18 +85,7 @@ function entry(command: Command, explained: Explained): string {
   const usage = `${name} ${command.usage().replace('[options]', '').trim()}`.trim();
   const text = command.description().replace(/^./, (first) => first.toUpperCase());
   const alias = command.alias() ? ` Also \`${command.alias()}\`.` : '';
-  const shown = (examples[name.split(' ')[0] ?? ''] ?? [])
-    .filter((example) => example.startsWith(`${name} `))
-    .slice(0, 1)
-    .map((example) => `bellwether ${example}`);
-  const others = lookAlikesOf(notedName(command)).map(([other]) => `\`${other}\``);
-  return [
-    `### \`${usage}\``,
-    `${text}.${alias}`,
-    shown.length > 0 && ['```sh', ...shown, '```'].join('\n'),
-    rowsText(command, explained),
-    others.length > 0 && `Compare ${others.join(', ')}.`,
-  ]
+  return [`### \`${usage}\``, `${text}.${alias}`, rowsText(command, explained)]
     .filter(Boolean)
     .join('\n\n');
 }
@@ -135,7 +116,7 @@ export async function cliDocs(): Promise<string> {
     '# Command line',
     'This page lists every command by topic. `npm run docs` generates it from the commands.',
     '`bellwether --help` shows the everyday commands. `bellwether help TOPIC` lists one topic, ' +
-      '`bellwether help --all` lists all commands, and `bellwether help pin add` explains one, with more examples.',
+      '`bellwether help --all` lists all commands, and `bellwether help pin add` explains one, with examples.',
     `The topics are ${topicLinks.join(', ')}.`,
     'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',

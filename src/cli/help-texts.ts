@@ -14,7 +14,7 @@ export const topics: readonly Topic[] = [
     name: 'start',
     heading: 'Get started',
     summary: 'create a cluster, add machines and check the set-up',
-    commands: 'demo init token join agent ui doctor completion',
+    commands: 'demo init agent token join ui doctor completion',
   },
   {
     name: 'watch',

@@ -28,7 +28,7 @@ function expandPaths(command: Command, { env }: Io): void {
 /** Has at least the command `word`. Help, completion and a mistyped word need all commands. */
 export async function createProgram(io: Io, exit: Run, word = ''): Promise<Command> {
   const program = new Command('bellwether')
-    .description('Run and manage a cluster of IPFS and Filecoin machines.')
+    .description('An agent for IPFS fleets: elects a leader, keeps copies, supervises daemons.')
     .version(version);
   const isVersion = ['version', '--version', '-V'].includes(word);
   const isWhole = !isVersion && !hasModule(word);

@@ -218,7 +218,7 @@ export function addStatusCommands(program: Command, act: Act): void {
   program
     .command('members')
     .alias('nodes')
-    .description('list members with role, state and API URL')
+    .description('list members with role, state and, if it fits, API URL')
     .action(
       act(async ({ client, print }) => {
         const page = await client.getStatus();
