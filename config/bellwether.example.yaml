@@ -13,7 +13,7 @@ httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
 http:
-  # tls: # the HTTP and MCP ports then speak only TLS; the files are reloaded when they change
+  # tls: # the HTTP, MCP, S3 and clusterApi ports then speak only TLS; reloaded on change
   #   certFile: /etc/bellwether/tls/fullchain.pem
   #   keyFile: /etc/bellwether/tls/privkey.pem
 
@@ -60,7 +60,7 @@ content:
   port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT
 
 index:
-  enabled: true # false: this node neither indexes nor searches
+  enabled: true # false: this node neither indexes nor searches, and what it adds is not indexed
   serve: true # false: keep no search index here, and pass queries to a member that does
   engine: embedded # or opensearch, for an index that outgrows one machine; the same on all nodes
   opensearch:
@@ -77,8 +77,8 @@ index:
   documentPrefix: '' # and before the text of a file, such as 'search_document:'
   modelDir: null # folder with the model; null: download it when first needed
   registry: null # npm registry for the model's runtime, if that is missing; null: npm's own
-  apiKeyFile: null # file with the API's key
-  fileBytesMax: 33554432 # the text of a larger file is not indexed
+  apiKeyFile: null # file with the API's bearer token; without it, a user in the URL is a Basic login
+  fileBytesMax: 33554432 # the text of a larger file is not indexed; at most 128 MiB
 
 mcp:
   enabled: true # masters and workers serve the Model Context Protocol at /mcp
@@ -94,17 +94,19 @@ s3:
 gateway:
   port: null # of the public gateway, which serves only what is marked --public; null: off
   host: 0.0.0.0
-  tls: null # {certFile, keyFile}; with it the port speaks TLS and HTTP/2
+  tls: null # {certFile, keyFile}; reloaded on change; the port then speaks only TLS, with HTTP/2 and 1.1
   domain: null # NAME.DOMAIN and CID.ipfs.DOMAIN get an origin of their own
+  # Links take the scheme and port of url, and without a domain its host too.
+  # url: https://pages.example.org # where visitors reach it; default: that of its port
   proxies: [] # addresses or networks whose X-Forwarded headers are believed
   requestsPerVisitor: 16 # more wait for their turn
   accessLog: null # a file that gets one line of JSON for each request
 
 # See docs/ipfs-network.md.
 ipfsNetwork:
-  announce: false # tell the DHT that gateway.url has what is public
+  announce: false # tell the DHT that gateway.url, which must be https, has what is public
   fetch: false # pins by CID and followed names may ask the network
-  # bootstrap: [/dns4/dht.example.org/tcp/4001/p2p/12D3KooW...] # default: those of kubo
+  # bootstrap: [/dns4/dht.example.org/tcp/4001/p2p/12D3KooW...] # up to 64; default: those of kubo
   routers: [] # servers of /routing/v1 that searches ask too, such as https://cid.contact
   allowPrivateAddresses: false # dial peers and providers at private addresses too
 
@@ -137,7 +139,7 @@ alerts:
   #   storage-damage: { severity: critical, forMs: 0, threshold: 0 } # repairs in an hour
 
 history:
-  storeBytesMax: 67108864 # disk space for 90 days of figures
+  storeBytesMax: 67108864 # disk space for 90 days of figures; at least 4 MiB
 
 tracing:
   endpoint: null # an OTLP/HTTP collector, such as http://127.0.0.1:4318; null: no traces
