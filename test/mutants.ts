@@ -86,7 +86,7 @@ export const targets: readonly Target[] = [
     },
   },
   {
-    file: 'src/s3/upload-ends.ts',
+    file: 'src/s3/upload-cleanup.ts',
     tests: [multipart],
     reasons: {
       'without if (!deps.leader().acting) return;': 'It only saves a query: `mayRelease` asks too.',
@@ -123,10 +123,10 @@ export const targets: readonly Target[] = [
   },
   { file: 'src/names/edit/entry.ts', tests: editTests('entry', 'editor') },
   {
-    file: 'src/names/edit/waiting.ts',
+    file: 'src/names/edit/queue.ts',
     // Lingering only makes batches larger.
     except: /linger|grown|endMs/,
-    tests: editTests('waiting', 'editor'),
+    tests: editTests('queue', 'editor'),
   },
   {
     file: 'src/names/edit/rules.ts',

@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { createNetworkService } from '../content/transfer/network/network-service.ts';
-import { serveEdits } from '../names/edit-relay.ts';
+import { serveEdits } from '../names/edit-rpc.ts';
 import { serveS3Seed } from '../node/access/s3-seed.ts';
 import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';

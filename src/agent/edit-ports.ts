@@ -1,7 +1,7 @@
 /** What the step machine that edits names reads from this node, and how it reaches the others. */
 
 import type { EditPorts } from '../names/api.ts';
-import { relayedCalls } from '../names/edit-relay.ts';
+import { relayedCalls } from '../names/edit-rpc.ts';
 import { stateVersionOf } from '../wire/configuration.ts';
 import { isRecorded } from '../wire/features.ts';
 import type { Context } from './context.ts';

@@ -1,6 +1,6 @@
 /** Passes each call of a door or an operation to the service that owns it. */
 import { forwardReads } from '../content/forward-reads.ts';
-import { passEdits } from '../names/edit-relay.ts';
+import { passEdits } from '../names/edit-rpc.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Readiness } from '../status/mode.ts';

@@ -7,7 +7,6 @@ import type { DatabaseSync } from 'node:sqlite';
 import { present } from '../base/assert.ts';
 import type { WalkKey } from '../content/formats/dag-walk.ts';
 import { openDatabase, transactionsOf } from '../system/sqlite.ts';
-import { inLanes } from './lanes.ts';
 import type { Generation, PackId } from './layout.ts';
 import {
   type BlockKind,
@@ -18,6 +17,7 @@ import {
   readIndex,
   soundAmong,
 } from './pack-index.ts';
+import { inLanes } from './parallel.ts';
 import { nullIfLost, type Repository } from './repository.ts';
 import type { Workspace } from './workspace.ts';
 

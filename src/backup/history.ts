@@ -4,9 +4,9 @@
  */
 import { type BackupHeader, headerOf } from '../store/backup-file.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
-import { inLanes } from './lanes.ts';
 import type { Generation, PackId, SnapshotId } from './layout.ts';
 import type { ListFacts } from './list-catalog.ts';
+import { inLanes } from './parallel.ts';
 import { nullIfLost, type Repository, readEncryptedJson } from './repository.ts';
 import {
   type FileDeps,

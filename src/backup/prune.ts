@@ -1,9 +1,9 @@
 /** Deletes files of a target, in an order that leaves no snapshot without its blocks. */
 import { AgentError } from '../base/error.ts';
+import { askForRenewal } from './free-space.ts';
 import { type Generation, listGenerations } from './layout.ts';
 import type { PrunePlan } from './prune-plan.ts';
 import type { Repository } from './repository.ts';
-import { askForRenewal } from './room.ts';
 import { markNameOf, pathOf, type SnapshotPlace } from './snapshot-files.ts';
 import type { Removal, Target } from './targets/api.ts';
 

@@ -7,9 +7,9 @@ import { linksOf } from '../content/formats/dag.ts';
 import { cidOfWalkKey, keyOfLink, type WalkKey } from '../content/formats/dag-walk.ts';
 import { openDatabase } from '../system/sqlite.ts';
 import { blobOf, keyOfBlob, type Place } from './block-index.ts';
-import { inLanes } from './lanes.ts';
 import type { PackId } from './layout.ts';
 import { type BlockKind, blockKinds } from './pack-index.ts';
+import { inLanes } from './parallel.ts';
 import type { StoredBlocks } from './stored-blocks.ts';
 
 const packsAtOnce = 8;

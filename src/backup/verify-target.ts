@@ -18,12 +18,12 @@ import {
   noteSnapshotFaults,
 } from './damage.ts';
 import { type History, readManifest } from './history.ts';
-import { damagedIn, isDamage, type Lack, lacksOf } from './lacks.ts';
 import type { Generation, PackId } from './layout.ts';
 import { checkPack } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
 import { nullIfLost } from './repository.ts';
 import { scopeOfAll } from './saved-states.ts';
+import { damagedIn, isDamage, type Lack, lacksOf } from './shortfalls.ts';
 import { fetchCatalog, noteLoss } from './snapshot-files.ts';
 import type { Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';

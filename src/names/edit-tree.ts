@@ -10,8 +10,8 @@ import { blockLoader } from '../pins/references.ts';
 import type { Refusal } from '../wire/edit-message.ts';
 import type { NameDeps } from './api.ts';
 import type { AppliedTree, EditCalls } from './edit/api.ts';
+import { refusalOf } from './edit/queue.ts';
 import { checkQuota } from './edit/rules.ts';
-import { refusalOf } from './edit/waiting.ts';
 
 /** Copies cost nothing, so a few edits could describe more bytes than a number holds. */
 const treeBytesMax = 2 ** 50;

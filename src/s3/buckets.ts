@@ -19,7 +19,7 @@ import { S3Error } from './error.ts';
 import * as objects from './objects.ts';
 import { checkBucketName, isYoung, tooManyRemovals, writeMs } from './rules.ts';
 import { createSharedReads } from './shared-reads.ts';
-import { endUpload } from './upload-ends.ts';
+import { endUpload } from './upload-cleanup.ts';
 import * as uploads from './uploads.ts';
 
 const hasMoved = (thrown: unknown): boolean =>

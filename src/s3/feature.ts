@@ -3,7 +3,7 @@ import type { Edits } from '../names/edits.ts';
 import type { Round } from '../pins/rounds.ts';
 import type { S3Deps } from './api.ts';
 import type { Buckets } from './buckets.ts';
-import { endForgottenUploads, uploadsEveryMs } from './upload-ends.ts';
+import { endForgottenUploads, uploadsEveryMs } from './upload-cleanup.ts';
 
 export type S3Operations = ReturnType<typeof createS3>['operations'];
 

@@ -48,7 +48,7 @@ import {
   uploadsMax,
   writeMs,
 } from './rules.ts';
-import { endUpload, planUnpins } from './upload-ends.ts';
+import { endUpload, planUnpins } from './upload-cleanup.ts';
 
 /** If no leader ends the upload, its parts expire by themselves this much later. */
 const partsMarginMs: Ms = 86_400_000;

@@ -1,7 +1,7 @@
 /** `backup ls` and `backup verify` on a target. They need no agent. */
 import { readHistory } from '../../backup/history.ts';
-import { counts } from '../../backup/lacks.ts';
 import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
+import { counts } from '../../backup/shortfalls.ts';
 import { isComplete, isFull } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import {

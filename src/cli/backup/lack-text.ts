@@ -1,6 +1,7 @@
 /** How every command tells what a target lacks: by path, and with the command for the rest. */
-import type { Cause, Lack } from '../../backup/lacks.ts';
+
 import type { Loss } from '../../backup/restorable.ts';
+import type { Cause, Lack } from '../../backup/shortfalls.ts';
 import { programText, shellArgument } from '../program-name.ts';
 import { clean } from '../table.ts';
 import { namedPinText, type Options } from './file-backup.ts';

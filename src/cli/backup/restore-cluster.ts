@@ -7,8 +7,8 @@
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { faultsOf } from '../../backup/damage.ts';
-import { excusedAmong, lacksOf } from '../../backup/lacks.ts';
 import { isLoss } from '../../backup/repository.ts';
+import { excusedAmong, lacksOf } from '../../backup/shortfalls.ts';
 import { fetchCatalog, readWholeList } from '../../backup/snapshot-files.ts';
 import { findSecrets } from '../../backup/snapshot-keys.ts';
 import { AgentError } from '../../base/error.ts';

@@ -4,8 +4,8 @@
  * again until none is left.
  */
 
-import { type BrokenPin, excusedAmong, lacksOfPins } from '../../backup/lacks.ts';
 import { nullIfLost } from '../../backup/repository.ts';
+import { type BrokenPin, excusedAmong, lacksOfPins } from '../../backup/shortfalls.ts';
 import { readWholeList } from '../../backup/snapshot-files.ts';
 import { type ListedRoot, type RootSource, rootsOf } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';

@@ -3,7 +3,6 @@
  * for a new generation, a second run begins it, after the night's changes are safe in the old one.
  */
 import { readHistory } from '../../backup/history.ts';
-import { isDamage, lacksOf } from '../../backup/lacks.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
 import {
   claimRepository,
@@ -13,6 +12,7 @@ import {
   reopenRepository,
 } from '../../backup/repository.ts';
 import { scopeOfAll } from '../../backup/saved-states.ts';
+import { isDamage, lacksOf } from '../../backup/shortfalls.ts';
 import { isComplete } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import { AgentError, errorText } from '../../base/error.ts';

@@ -5,7 +5,7 @@ import type { Outcome } from '../../replication/machine/api.ts';
 import type { Refusal } from '../../wire/edit-message.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import type { EditView, Holders } from './api.ts';
-import { notMade } from './waiting.ts';
+import { notMade } from './queue.ts';
 
 type Answers = ReadonlyMap<PeerId, Outcome<CopyStatus>>;
 

@@ -23,7 +23,6 @@ import type { Copying, Gathered } from './copies.ts';
 import { planEntry } from './entry.ts';
 import { place } from './holders.ts';
 import { findHoles, inheritedHoles } from './holes.ts';
-import { checkEdit, type Quota } from './rules.ts';
 import {
   createQueues,
   decide,
@@ -36,7 +35,8 @@ import {
   tell,
   unknownOutcome,
   type Waiting,
-} from './waiting.ts';
+} from './queue.ts';
+import { checkEdit, type Quota } from './rules.ts';
 
 /** For this long after its own entry, the editor expects to know the name's current version. */
 const currentForMs: Ms = 1000;

@@ -28,7 +28,7 @@ import {
   unknownOutcome,
   type Waiting,
   waitingFor,
-} from './waiting.ts';
+} from './queue.ts';
 
 const holdersLastMs: Ms = 1000;
 /** An editor that gave no answer is passed over for this long. */

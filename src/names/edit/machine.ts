@@ -13,8 +13,8 @@ import type {
 import { createCopying } from './copies.ts';
 import { createEditor } from './editor.ts';
 import { createDoor } from './forwarder.ts';
+import { outcomeOf, waitingFor } from './queue.ts';
 import { createUploads } from './uploads.ts';
-import { outcomeOf, waitingFor } from './waiting.ts';
 
 export function createEditMachine(view: EditView): EditMachine {
   const { runtime, machineOf } = createRuntime<EditCalls>();

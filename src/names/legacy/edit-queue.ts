@@ -17,7 +17,7 @@ import {
   type EditRequest,
 } from '../../wire/edit-message.ts';
 import type { NameDeps } from '../api.ts';
-import { batchBytesMax, bytesOfEdit } from '../edit/waiting.ts';
+import { batchBytesMax, bytesOfEdit } from '../edit/queue.ts';
 import { applyEdits } from './edit-batch.ts';
 
 const batchChangesMax = 2 * changesMax;

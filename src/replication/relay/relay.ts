@@ -8,7 +8,7 @@ import { matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-message.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import { isStoring } from '../plan/observed.ts';
-import { createKeeper, type KeeperDeps } from './keeper.ts';
+import { createKeeper, type KeeperDeps } from './receiver.ts';
 import { type Base, createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
 
 export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf' | 'takeSendTurn'> {

@@ -17,7 +17,7 @@ import {
   relayBytesMax,
   relayPartsMax,
 } from '../../wire/relay-message.ts';
-import { relayIdleMs } from './keeper.ts';
+import { relayIdleMs } from './receiver.ts';
 
 const openTimeoutMs: Ms = 3000;
 const stepTimeoutMs: Ms = 30_000;

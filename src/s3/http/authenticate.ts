@@ -7,10 +7,10 @@ import { visitorOf } from '../../http/gateway/public/visitors.ts';
 import type { ApiTokens, Caller } from '../../node/access/api.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { S3Error } from '../error.ts';
-import type { BodySigning, Claim } from './claim.ts';
 import type { S3Request } from './request.ts';
 import { claimOfRequest } from './signature.ts';
 import { claimOfUrlV2 } from './signature-v2.ts';
+import type { BodySigning, Claim } from './unverified-signature.ts';
 
 /** For one address. */
 const failures = { burst: 30, pauseMs: 100 };

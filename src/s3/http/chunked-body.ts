@@ -4,8 +4,8 @@
  */
 import { createHash, hash } from 'node:crypto';
 import { S3Error } from '../error.ts';
-import type { SignatureCheck } from './claim.ts';
 import { emptySha256 } from './signature.ts';
+import type { SignatureCheck } from './unverified-signature.ts';
 
 const lineBytesMax = 1024;
 const trailerLinesMax = 8;

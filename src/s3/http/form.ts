@@ -3,7 +3,6 @@ import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
 import { withAcl } from './acl.ts';
 import { type Answer, type Handler, xmlAnswer } from './call.ts';
-import type { Claim } from './claim.ts';
 import { type FormBody, framingBytesMax } from './form-body.ts';
 import { checkFields, checkSize, type Fields, readFormPolicy } from './form-policy.ts';
 import { putObject } from './object-writes.ts';
@@ -11,6 +10,7 @@ import { asHeaderValue, isObjectHeader, objectUrlOf, type S3Request } from './re
 import { claimOfForm } from './signature.ts';
 import { claimOfFormV2 } from './signature-v2.ts';
 import { tagsHeaderOfXml } from './tagging.ts';
+import type { Claim } from './unverified-signature.ts';
 
 export function claimIn({ fields }: FormBody): Claim {
   const policy = fields.get('policy');

@@ -8,8 +8,8 @@ import type { Checksum, ChecksumAlgorithm } from '../../wire/object-info.ts';
 import { S3Error } from '../error.ts';
 import { algorithmOf, base64Of, checksumPrefix, createHasher, declaredIn } from './checksums.ts';
 import { decodeChunks } from './chunked-body.ts';
-import { type BodySigning, unsignedPayload } from './claim.ts';
 import type { S3Request } from './request.ts';
+import { type BodySigning, unsignedPayload } from './unverified-signature.ts';
 
 const chunkedForms: Readonly<Record<string, { readonly isSigned: boolean }>> = {
   'STREAMING-AWS4-HMAC-SHA256-PAYLOAD': { isSigned: true },

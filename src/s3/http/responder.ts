@@ -27,7 +27,6 @@ import { S3Error } from '../error.ts';
 import { publicOperationOf } from './anonymous.ts';
 import { type Authenticate, claimOf, createAuthenticator, type Signed } from './authenticate.ts';
 import type { Answer, Call, Handler } from './call.ts';
-import { unsignedBody } from './claim.ts';
 import { corsHeadersOf } from './cors.ts';
 import { claimIn, putOfForm } from './form.ts';
 import { withFormBody } from './form-body.ts';
@@ -36,6 +35,7 @@ import { handlerOf, isForm, isRead, selectorsOf } from './operations.ts';
 import { payloadOf } from './payload.ts';
 import type { S3Request } from './request.ts';
 import { escapedPath } from './signature.ts';
+import { unsignedBody } from './unverified-signature.ts';
 
 const modeKeptMs: Ms = 100;
 const neverAborted = new AbortController().signal;

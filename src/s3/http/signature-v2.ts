@@ -2,10 +2,15 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
-import { type Claim, unsignedBody, unsignedPayload, wrongSignature } from './claim.ts';
 import { selectorsOf } from './operations.ts';
 import { asHeaderValue, type S3Request, unescapedText } from './request.ts';
 import { escapedPath } from './signature.ts';
+import {
+  type Claim,
+  unsignedBody,
+  unsignedPayload,
+  wrongSignature,
+} from './unverified-signature.ts';
 
 /** Besides the fields that choose the operation, this version signs only these of a query. */
 const signedFields = /^(partNumber|versionId|response-(cache-control|content-.*|expires))$/;

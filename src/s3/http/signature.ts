@@ -4,14 +4,14 @@ import { getCanonicalQuery } from '@smithy/signature-v4';
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
+import { type S3Request, unescapedText } from './request.ts';
 import {
   type Claim,
   type SignatureCheck,
   unsignedBody,
   unsignedPayload,
   wrongSignature,
-} from './claim.ts';
-import { type S3Request, unescapedText } from './request.ts';
+} from './unverified-signature.ts';
 
 const algorithm = 'AWS4-HMAC-SHA256';
 const skewMsMax: Ms = 15 * 60_000;

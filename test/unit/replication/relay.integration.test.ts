@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import type { AddEntry } from '../../../src/content/api.ts';
 import { carFilesOf } from '../../../src/content/thread/part-stream.ts';
-import { createKeeper } from '../../../src/replication/relay/keeper.ts';
+import { createKeeper } from '../../../src/replication/relay/receiver.ts';
 import { createRelay, type WantedRelay } from '../../../src/replication/relay/sender.ts';
 import { encode } from '../../../src/wire/cbor.ts';
 import { decodeNodeMessage } from '../../../src/wire/node-message.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../../src/catalog/upload-rows.ts';
 import type { Rights } from '../../../src/node/access/api.ts';
 import { firstAllocation } from '../../../src/replication/plan/first-allocation.ts';
-import { endForgottenUploads } from '../../../src/s3/upload-ends.ts';
+import { endForgottenUploads } from '../../../src/s3/upload-cleanup.ts';
 import type { UploadName } from '../../../src/s3/uploads.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { createTestAgent, useEngine } from '../http/test-agent.ts';

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
 import type { NameRecord } from '../../../../src/catalog/names.ts';
 import type { EditBase } from '../../../../src/catalog/query-edits.ts';
+import { notMade } from '../../../../src/names/edit/queue.ts';
 import { checkQuota } from '../../../../src/names/edit/rules.ts';
-import { notMade } from '../../../../src/names/edit/waiting.ts';
 import type { TreeChange } from '../../../../src/wire/edit-message.ts';
 import {
   answersOf,

@@ -1,6 +1,6 @@
 /** How a door passes edits to an editor, and what it does if the editor fails. */
 import { describe, expect, test } from 'vitest';
-import { notMade, unknownOutcome } from '../../../../src/names/edit/waiting.ts';
+import { notMade, unknownOutcome } from '../../../../src/names/edit/queue.ts';
 import { failing, made, put, startNode, type TestNode, type World } from './test-node.ts';
 
 const startDoor = (world: Partial<World> = {}) => startNode({ holders: 'bc', ...world });

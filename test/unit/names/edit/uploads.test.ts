@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { EditContext } from '../../../../src/names/edit/api.ts';
 import { type Copying, type Gathering, silentMs } from '../../../../src/names/edit/copies.ts';
+import { notMade } from '../../../../src/names/edit/queue.ts';
 import { createUploads, uploadMarginMs } from '../../../../src/names/edit/uploads.ts';
-import { notMade } from '../../../../src/names/edit/waiting.ts';
 import { immediately } from '../../../../src/replication/machine/runtime.ts';
 import { copyOf, failing, startNode, type TestNode } from './test-node.ts';
 

@@ -7,7 +7,7 @@ import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { expect, test } from 'vitest';
 import { queries } from '../../../../src/catalog/queries.ts';
 import { uploadsLastMs } from '../../../../src/catalog/upload-rows.ts';
-import { endForgottenUploads } from '../../../../src/s3/upload-ends.ts';
+import { endForgottenUploads } from '../../../../src/s3/upload-cleanup.ts';
 import { cidOfFile } from '../../../e2e/folders.ts';
 import { completionOf, sendS3, uploadInParts, xmlTexts } from '../../../e2e/s3-requests.ts';
 import { useS3Ports } from './port.ts';

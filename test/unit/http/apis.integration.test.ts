@@ -13,7 +13,7 @@ import type { PinFields } from '../../../src/wire/pin-fields.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { featuresOf } from '../features.ts';
-import { type Call, type Door, file, pinDoors, unpinDoors } from './doors.ts';
+import { type Call, type Door, file, pinDoors, unpinDoors } from './apis.ts';
 import { createTestAgent, token, useEngine } from './test-agent.ts';
 
 const place = await createEnginePlace();

@@ -1,6 +1,6 @@
 /** Which of the waiting edits share a state. */
 import { expect, test } from 'vitest';
-import { batchBytesMax } from '../../../../src/names/edit/waiting.ts';
+import { batchBytesMax } from '../../../../src/names/edit/queue.ts';
 import { changesMax } from '../../../../src/wire/edit-message.ts';
 import type { SignedEdit } from '../../../../src/wire/edit-protocol.ts';
 import { keyed, put, startNode } from './test-node.ts';
