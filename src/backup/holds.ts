@@ -4,7 +4,7 @@ import { AgentError } from '../base/error.ts';
 import { commit } from '../node/replica/commit.ts';
 import { latestRead, localRead, plainWrite, type Reading } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
-import { createTryCommit } from '../pins/release-rounds.ts';
+import { createTryCommit, deletionWallMs } from '../pins/release-rounds.ts';
 import { rowPages } from '../pins/requests/rows.ts';
 import {
   type BackupHold,
@@ -43,7 +43,7 @@ export async function endHold(deps: BackupDeps, id: string): Promise<void> {
 
 export async function endExpiredHolds(deps: BackupDeps): Promise<void> {
   if (!deps.leader().acting) return;
-  const nowMs = Math.min(Date.now(), deps.reachedWallMs());
+  const nowMs = deletionWallMs(deps);
   const tryCommit = createTryCommit(deps);
   for (const { id, value, version } of await allHolds(deps, localRead))
     if (value.untilMs <= nowMs) await tryCommit([backupHoldRows.remove(id, version)]);

@@ -4,7 +4,6 @@
  * which may span many pins.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Backoff, backoffMs } from '../base/backoff.ts';
 import type { CidText } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { WantedBlock } from '../content/api.ts';
@@ -23,6 +22,7 @@ import { blockBytesMax } from '../content/stores/block-source.ts';
 import { swept } from '../system/buffer-sweeper.ts';
 import { blockKinds } from './pack-index.ts';
 import type { PackWriter, WholePlace } from './pack-writer.ts';
+import { withRetries } from './retry.ts';
 
 const batchLimits = { blocks: 2000, bytes: 128 * 1024 * 1024 };
 /** What a DAG of unknown size counts for in a batch. */
@@ -31,9 +31,6 @@ const unknownBytes = 1024 * 1024;
 const waitingBytesMax = 32 * 1024 * 1024;
 /** Each missing block takes the agent a while, so a pin that has lost this many is given up. */
 const missesMax = 100;
-/** The agent gets about two minutes to come back, as after an update. */
-const triesMax = 10;
-const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
 
 export interface Root {
   readonly cid: CidText;
@@ -247,17 +244,11 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
   /** A response that breaks off is asked for again from where it ended. */
   async function* repeating(batch: readonly Node[]): AsyncGenerator<[Node, Uint8Array | null]> {
     let answered = 0;
-    for (let failures = 1; answered < batch.length; failures++)
-      try {
-        for await (const answer of answersTo(batch.slice(answered))) {
-          answered += 1;
-          failures = 1;
-          yield answer;
-        }
-      } catch (thrown) {
-        if (failures >= triesMax || !deps.mayPass(thrown)) throw thrown;
-        await wait(backoffMs(backoff, failures));
-      }
+    const rest = () => (answered < batch.length ? answersTo(batch.slice(answered)) : []);
+    for await (const answer of withRetries(rest, { shouldRetry: deps.mayPass, pause: wait })) {
+      answered += 1;
+      yield answer;
+    }
   }
 
   try {

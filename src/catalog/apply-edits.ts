@@ -5,7 +5,6 @@
  * - an edit is made already, or its door has given it up, or its ticket has expired;
  * - an edit came with a token that has been revoked since.
  */
-import { apiTokenRows } from '../wire/api-token.ts';
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import { type CommandOf, type CommandResult, encodeResult } from '../wire/command.ts';
 import type { Ticket } from '../wire/edit-command.ts';
@@ -16,6 +15,7 @@ import {
   type Fence,
   fenceRow,
   isOpen,
+  isTokenRevoked,
   noFence,
   type TicketRecord,
   ticketRowId,
@@ -42,11 +42,6 @@ const fenceOf = (context: ApplyContext): Fence => valueAt(context, fenceRow.at()
 const recordOf = (context: ApplyContext, ticket: Ticket): TicketRecord | null =>
   valueAt(context, ticketRows.at(ticketRowId(ticket)));
 
-function isRevoked(context: ApplyContext, id: string): boolean {
-  const at = { index: apiTokenRows.index, key: apiTokenRows.prefix + id };
-  return typeof valueAt<{ revokedAtMs?: unknown }>(context, at)?.revokedAtMs === 'number';
-}
-
 function whyRefused(context: ApplyContext, claim: CommandOf<'edit.claim'>): string | null {
   const fence = fenceOf(context);
   if (claim.leaseIndex < fence.leases) return 'the leases of the new state have ended';
@@ -58,7 +53,8 @@ function whyRefused(context: ApplyContext, claim: CommandOf<'edit.claim'>): stri
   const keys = new Set(claim.keys.map(({ key }) => key));
   const isUsed = (key: string): boolean => context.idempotency.find(key) !== null;
   if (keys.size < claim.keys.length || [...keys].some(isUsed)) return 'a key is used already';
-  return claim.tokens.some((id) => isRevoked(context, id)) ? 'a token is revoked' : null;
+  const isRevoked = claim.tokens.some((id) => isTokenRevoked(id, (at) => valueAt(context, at)));
+  return isRevoked ? 'a token is revoked' : null;
 }
 
 export function applyEditClaim(

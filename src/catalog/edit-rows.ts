@@ -3,6 +3,7 @@
  * `$bw/edit/SINCE/ID` says what has become of the edits of a ticket, until the fence passes it.
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
+import { apiTokenRows } from '../wire/api-token.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { Ticket } from '../wire/edit-command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
@@ -52,3 +53,14 @@ export const sinceOf = (rowId: string): LogIndex => Number(rowId.slice(0, indexD
 /** Whether the edit at this place of the ticket may still take effect. */
 export const isOpen = ({ made, isSettled }: TicketRecord, place: number): boolean =>
   !isSettled && made.every(({ places }) => !places.includes(place));
+
+type ReadValue = (at: {
+  index: typeof apiTokenRows.index;
+  key: string;
+}) => { revokedAtMs?: unknown } | null;
+
+/** The editor and the catalog must agree on this, or the editor would repeat a refused entry. */
+export function isTokenRevoked(id: string, read: ReadValue): boolean {
+  const token = read({ index: apiTokenRows.index, key: apiTokenRows.prefix + id });
+  return typeof token?.revokedAtMs === 'number';
+}

@@ -2,13 +2,13 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
-import { apiTokenRows } from '../wire/api-token.ts';
 import { decodeResult } from '../wire/command.ts';
 import { ticketSchema } from '../wire/edit-command.ts';
 import { type Stopping, sealedPeersOf, stoppingOf } from './drain-seals.ts';
 import {
   type Fence,
   fenceRow,
+  isTokenRevoked,
   type Made,
   noFence,
   sinceOf,
@@ -37,11 +37,6 @@ function usedKeyOf(db: DatabaseSync, key: string): UsedKey | null {
   const result = decodeResult(row.result as Uint8Array);
   const isEdit = result.ok && 'moved' in Object(result.value);
   return { requestHash: String(row.request_hash), made: isEdit ? (result.value as Made) : null };
-}
-
-function isRevoked(db: DatabaseSync, id: string): boolean {
-  const row = indexGet(db, { index: apiTokenRows.index, key: apiTokenRows.prefix + id });
-  return typeof row?.value.revokedAtMs === 'number';
 }
 
 export interface EditBase {
@@ -78,7 +73,7 @@ export const editsBase = defineQuery(
         (one) => readRow(db, ticketRows, ticketRowId(one))?.value ?? unusedTicket,
       ),
       keys: keys.map((key) => usedKeyOf(db, key)),
-      revoked: tokens.filter((id) => isRevoked(db, id)),
+      revoked: tokens.filter((id) => isTokenRevoked(id, (at) => indexGet(db, at)?.value ?? null)),
     };
   },
 );

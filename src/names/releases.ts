@@ -13,7 +13,7 @@ import { commit } from '../node/replica/commit.ts';
 import { localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { pinNow, type ShownPin } from '../pins/listing.ts';
-import { mayRelease } from '../pins/release-rounds.ts';
+import { deletionWallMs, mayRelease } from '../pins/release-rounds.ts';
 import { supersedes } from '../pins/rules.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
@@ -38,9 +38,8 @@ async function countForSearch(deps: NameDeps, { versions }: NameRecord): Promise
   return deps.reachedWallMs() - successor.atMs < indexingMsMax ? indexed + 1 : 0;
 }
 
-/** Content is deleted, so both the leader's clock and a majority must have reached the age. */
 const countByAge = (deps: NameDeps, record: NameRecord): number =>
-  unexpiredCount(record, Math.min(Date.now(), deps.reachedWallMs()));
+  unexpiredCount(record, deletionWallMs(deps));
 
 /** The name's own settings ask for this, so the guard against mass removals counts none. */
 async function trim(deps: NameDeps, record: NameRecord, current: ShownPin | null): Promise<void> {

@@ -2,7 +2,7 @@
  * What the leader's rounds that release pins share. They keep no state, so a restart or a new
  * leader goes on from the rows. A change that is refused is tried again in the next round.
  */
-import type { LogIndex } from '../base/brand.ts';
+import type { LogIndex, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { type CatalogWriter, plainWrite } from './api.ts';
@@ -29,3 +29,10 @@ export function createTryCommit(deps: CatalogWriter): TryCommit {
 
 export const mayRelease = async (deps: CatalogWriter): Promise<boolean> =>
   deps.leader().acting && (await deps.operations.paused()) === null;
+
+/**
+ * The time to compare an expiry with before content is deleted. Both this node's clock and a
+ * majority of the voters' clocks have reached it, so one fast clock deletes nothing early.
+ */
+export const deletionWallMs = (deps: Pick<CatalogWriter, 'reachedWallMs'>): Ms =>
+  Math.min(Date.now(), deps.reachedWallMs());

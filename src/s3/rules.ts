@@ -28,6 +28,9 @@ export const noKey = (key: string): S3Error =>
 export const noUpload = (): S3Error =>
   new S3Error('NoSuchUpload', 'there is no such upload; it may be completed, aborted or expired');
 
+export const folderWithBytes = (): S3Error =>
+  new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
+
 export const conditionFails = (why: string): S3Error => new S3Error('PreconditionFailed', why);
 
 export function checkBucketName(bucket: string): void {

@@ -16,7 +16,7 @@ import {
 import { commit } from '../node/replica/commit.ts';
 import { latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
-import { mayRelease } from '../pins/release-rounds.ts';
+import { deletionWallMs, mayRelease } from '../pins/release-rounds.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { pinKindOf } from '../wire/pin-kind.ts';
 import type { Row } from '../wire/row.ts';
@@ -62,8 +62,7 @@ export async function endUpload(deps: S3Deps, place: UploadPlace): Promise<void>
 
 export async function endForgottenUploads(deps: S3Deps): Promise<void> {
   if (!deps.leader().acting) return;
-  // Content is deleted, so both the leader's clock and a majority must have reached the time.
-  const beforeMs = Math.max(0, Math.min(Date.now(), deps.reachedWallMs()) - uploadsLastMs);
+  const beforeMs = Math.max(0, deletionWallMs(deps) - uploadsLastMs);
   for (const place of (await deps.query('uploads.ended', { beforeMs }, localRead)).value) {
     if (!(await mayRelease(deps))) return;
     await endUpload(deps, place);

@@ -41,6 +41,7 @@ import { expectedOf, findObject, type WriteConditions } from './objects.ts';
 import {
   checkNewKey,
   chosenParts,
+  folderWithBytes,
   type ListedPart,
   noUpload,
   sizeRunsOf,
@@ -102,8 +103,7 @@ export async function beginUpload(
   const { deps } = context;
   checkWriter(caller, bucket);
   checkNewKey(row.key);
-  if (row.key.endsWith('/'))
-    throw new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
+  if (row.key.endsWith('/')) throw folderWithBytes();
   await bucketOf(context, caller, bucket);
   const open = { ...rangeBelow(uploadRows, bucket), limit: uploadsMax };
   if ((await deps.query('index.list', open, localRead)).value.entries.length >= uploadsMax)

@@ -2,18 +2,17 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../../base/assert.ts';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { withRetries } from '../retry.ts';
 import { ArchivedError, type Removal, type Target, type TargetFile, type Throttle } from './api.ts';
 import { errorOf, PassingError, refusalOf, xmlText } from './s3-answers.ts';
 import { createS3Requests, type Env, type S3Request } from './s3-requests.ts';
 
-/** A server that has answered, if only with a 503, gets about two minutes to come back. */
-const triesMax = { first: 3, later: 10 };
-const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
+/** Until the server has answered, if only with a 503, its address may be wrong. */
+const unansweredTriesMax = 3;
 
 /** Amazon's, Alibaba's and Tencent's. `GLACIER_IR` is read like any other class. */
 const archiveClass = /^(GLACIER|(DEEP_?)?(COLD)?ARCHIVE)$/i;
@@ -46,34 +45,28 @@ export function createS3Target(
   let hasAnswered = false;
   let isClosed = false;
 
-  /** Waits before the next try, or throws. */
-  async function afterFailure(cause: unknown, failures: number): Promise<unknown> {
-    if (cause instanceof ArchivedError) throw cause;
-    if (cause instanceof AgentError && cause.code !== 'unavailable') throw cause;
+  function shouldRetry(cause: unknown, failures: number): boolean {
+    if (isClosed || cause instanceof ArchivedError) return false;
+    if (cause instanceof AgentError && cause.code !== 'unavailable') return false;
     if (cause instanceof PassingError) hasAnswered = true;
-    if (!isClosed && failures < triesMax[hasAnswered ? 'later' : 'first'])
-      return pause(backoffMs(backoff, failures));
-    if (cause instanceof AgentError) throw cause;
-    const why = errorText(cause instanceof AggregateError ? cause.errors[0] : cause);
-    const text = `the target ${shown} can't be reached at ${requests.origin}: ${why}`;
-    throw new AgentError('unavailable', text, { cause });
+    return hasAnswered || failures < unansweredTriesMax;
   }
 
-  /** Starts `attempt` again until one reaches its end. Progress resets the count of failures. */
+  /** Retries `attempt`, and names the target in a final network error. */
   async function* resuming<T>(
     attempt: () => AsyncIterable<T> | Iterable<Promise<T>>,
   ): AsyncGenerator<T> {
-    for (let failures = 1; ; failures++)
-      try {
-        for await (const item of attempt()) {
-          hasAnswered = true;
-          failures = 1;
-          yield item;
-        }
-        return;
-      } catch (thrown) {
-        await afterFailure(thrown, failures);
+    try {
+      for await (const item of withRetries(attempt, { shouldRetry, pause })) {
+        hasAnswered = true;
+        yield item;
       }
+    } catch (cause) {
+      if (cause instanceof AgentError) throw cause;
+      const why = errorText(cause instanceof AggregateError ? cause.errors[0] : cause);
+      const text = `the target ${shown} can't be reached at ${requests.origin}: ${why}`;
+      throw new AgentError('unavailable', text, { cause });
+    }
   }
 
   async function repeating<T extends object>(work: () => Promise<T>): Promise<T> {

@@ -8,7 +8,7 @@ import type { Exchange } from './route.ts';
 export const rangesMax = 16;
 
 /** null if the range is invalid. One outside the file has no positive length. */
-function spanOf(range: string, size: number): Span | null {
+export function spanOfRange(range: string, size: number): Span | null {
   const [whole, from, to, last] = /^(?:(\d+)-(\d*)|-(\d+))$/.exec(range) ?? [];
   const offset = from === undefined ? Math.max(0, size - Number(last)) : Number(from);
   const end = to ? Number(to) + 1 : size;
@@ -36,7 +36,7 @@ export function spansOf({ request, reply }: Exchange, etag: string, size: number
   const ranges = list.split(',').flatMap((range) => range.trim() || []);
   if (ranges.length > rangesMax)
     refuse(`got ${ranges.length} ranges. It takes at most ${rangesMax}`);
-  const asked = ranges.map((range) => spanOf(range, size));
+  const asked = ranges.map((range) => spanOfRange(range, size));
   if (!asked.every((span) => span !== null)) return [];
   const spans = asked.filter(({ length }) => length > 0);
   if (spans.length === 0)

@@ -12,7 +12,7 @@ import type { SignedEdit } from '../../wire/edit-protocol.ts';
 import { logMsMax, settleMs } from './api.ts';
 
 export const batchBytesMax = 2 * 1024 * 1024;
-const batchChangesMax = 2 * changesMax;
+export const batchChangesMax = 2 * changesMax;
 const lingerMsMax: Ms = 50;
 /** An edit that was sent on gets its own answer a moment before this wait for it ends. */
 const overtimeMs: Ms = settleMs + 500;

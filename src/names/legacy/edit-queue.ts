@@ -10,17 +10,11 @@ import { latestRead, localRead } from '../../pins/api.ts';
 import { pinNow } from '../../pins/listing.ts';
 import { createBatcher, type Waiting } from '../../system/batcher.ts';
 import { editsMax } from '../../wire/edit-command.ts';
-import {
-  changesMax,
-  type Edit,
-  type EditOutcome,
-  type EditRequest,
-} from '../../wire/edit-message.ts';
+import type { Edit, EditOutcome, EditRequest } from '../../wire/edit-message.ts';
 import type { NameDeps } from '../api.ts';
-import { batchBytesMax, bytesOfEdit } from '../edit/queue.ts';
+import { batchBytesMax, batchChangesMax, bytesOfEdit } from '../edit/queue.ts';
 import { applyEdits } from './edit-batch.ts';
 
-const batchChangesMax = 2 * changesMax;
 const editorLastsMs: Ms = 1000;
 /** The holder may wait a minute for copies, after a batch before this one has done so. */
 const passedMsMax: Ms = 150_000;

@@ -1,12 +1,13 @@
 /** Keeps the content and the states of edits under temporary pins, as release 0.4 does. */
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import type { CidText, LogIndex } from '../../base/brand.ts';
 import type { Holds } from '../../catalog/holds.ts';
 import { pinPut, replacing } from '../../catalog/pin-request.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { type Linked, linkedOf } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
+import { temporaryMs } from '../../pins/adds.ts';
 import { localRead, plainWrite } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
 import { waitForHolders } from '../../pins/holder-wait.ts';
@@ -16,9 +17,6 @@ import { featureRefusal } from '../../wire/features.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
 import type { NameDeps } from '../api.ts';
 import { addOptionsOf, type Home, type Keeper } from '../edit-content.ts';
-
-/** If its node dies, a temporary pin goes after this time. */
-const temporaryMs: Ms = 86_400_000;
 
 /** A pin that this request has made. */
 export interface TemporaryPin {

@@ -7,7 +7,7 @@ import { release } from '../../catalog/holds.ts';
 import { localRead } from '../../pins/api.ts';
 import { pinCountOf } from '../../pins/changes.ts';
 import { pinNow } from '../../pins/listing.ts';
-import { createTryCommit, mayRelease } from '../../pins/release-rounds.ts';
+import { createTryCommit, deletionWallMs, mayRelease } from '../../pins/release-rounds.ts';
 import type { RoundEnd } from '../../pins/rounds.ts';
 import { supersedes } from '../../pins/rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -26,8 +26,7 @@ async function planRelease(deps: PublishDeps, cids: CidText[]): Promise<SimpleCo
 async function planShare(deps: PublishDeps, row: Row<ShareRow>): Promise<SimpleCommand[]> {
   const { id, value: share, version } = row;
   const { cid, sourceCid } = share;
-  // Content may be deleted, so both the leader's clock and a majority must have reached the time.
-  if (hasEnded(share, Math.min(Date.now(), deps.reachedWallMs()))) {
+  if (hasEnded(share, deletionWallMs(deps))) {
     const cids = sourceCid === null ? [cid] : [cid, sourceCid];
     return [shareRows.remove(id, version), ...(await planRelease(deps, cids))];
   }

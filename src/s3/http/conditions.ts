@@ -1,6 +1,7 @@
 /** Evaluates the conditional headers and the range of a request. */
 import type { Span } from '../../content/api.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
+import { spanOfRange } from '../../http/server/ranges.ts';
 import { S3Error } from '../error.ts';
 import type { WriteConditions } from '../objects.ts';
 import { conditionFails } from '../rules.ts';
@@ -72,17 +73,15 @@ export function spanIn(request: S3Request, object: StoredObject): Span | null {
   if (number !== undefined && headers.has('range'))
     throw new S3Error('InvalidRequest', 'a request takes either a range or a part number');
   if (number !== undefined) return spanOfPart(object, number);
-  const [, from, to, last] =
-    /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i.exec(headers.get('range') ?? '') ?? [];
+  const { bytes } = object;
+  const [, range] = /^bytes=(.+)$/i.exec(headers.get('range') ?? '') ?? [];
+  const span = range === undefined ? null : spanOfRange(range, bytes);
   const ifRange = headers.get('if-range');
   const isCurrent =
     ifRange === undefined ||
     etagsIn(ifRange).includes(object.etag) ||
     Date.parse(ifRange) === dateOf(object).getTime();
-  if ((from ?? last) === undefined || !isCurrent || (to && Number(to) < Number(from))) return null;
-  const { bytes } = object;
-  const offset = from === undefined ? Math.max(0, bytes - Number(last)) : Number(from);
-  if (offset < bytes)
-    return { offset, length: Math.min(to ? Number(to) + 1 : bytes, bytes) - offset };
+  if (span === null || !isCurrent) return null;
+  if (span.length > 0) return span;
   throw new S3Error('InvalidRange', `the range lies outside the object, which has ${bytes} bytes`);
 }

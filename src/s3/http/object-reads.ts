@@ -3,6 +3,7 @@ import type { FoundObject } from '../../content/api.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import { mediaTypeOf } from '../../http/gateway/file-type.ts';
+import { contentRangeOf } from '../../http/server/ranges.ts';
 import { type StoredHeaders, tagsHeader } from '../../wire/object-info.ts';
 import type { ObjectName } from '../access.ts';
 import { S3Error } from '../error.ts';
@@ -71,7 +72,7 @@ export const getObject: Handler = async (call) => {
     ...guardsOf(own['content-type']),
     ...(wantsChecksum && checksumHeaders(object.info?.checksum)),
     ...(hasParts && { 'x-amz-mp-parts-count': `${partCountOf(object)}` }),
-    ...(isPart && { 'content-range': `bytes ${offset}-${offset + length - 1}/${object.bytes}` }),
+    ...(isPart && { 'content-range': contentRangeOf(span, object.bytes) }),
     ...(tags && { 'x-amz-tagging-count': `${new URLSearchParams(tags).size}` }),
     [cidHeader]: cid,
     [cidMetaHeader]: own[cidMetaHeader] ?? cid,

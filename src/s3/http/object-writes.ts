@@ -3,7 +3,7 @@ import { folderEtag } from '../../content/formats/objects/info-field.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import type { Checksum } from '../../wire/object-info.ts';
 import { S3Error } from '../error.ts';
-import { checkBodyBytes } from '../rules.ts';
+import { checkBodyBytes, folderWithBytes } from '../rules.ts';
 import { type Call, dateOf, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
 import { algorithmOf, checksumHeaders, checksumXml } from './checksums.ts';
 import { isFailedCondition, writeConditionsOf } from './conditions.ts';
@@ -23,7 +23,7 @@ export function lengthOfBody({ bytes }: Payload): number {
 
 function checkFolderBytes(bytes: number): void {
   if (bytes === 0) return;
-  throw new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
+  throw folderWithBytes();
 }
 
 export const putObject: Handler = async (call) => {

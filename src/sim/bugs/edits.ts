@@ -79,8 +79,8 @@ export const editBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'catalog/apply-edits.ts',
-        find: 'isRevoked(context, id)) ?',
-        replace: 'isRevoked(context, id.repeat(2))) ?',
+        find: 'isTokenRevoked(id,',
+        replace: 'isTokenRevoked(id.repeat(2),',
       },
     ],
   },
