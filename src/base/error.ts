@@ -49,6 +49,10 @@ export const isErrorCode = (text: string): text is ErrorCode =>
 export const withoutCode = (text: string): string =>
   text.replace(/^([a-z-]+): /, (prefix, code: string) => (isErrorCode(code) ? '' : prefix));
 
+/** The code that `withoutCode` removes, or null. */
+export const leadingCodeOf = (text: string): ErrorCode | null =>
+  errorCodes.find((code) => text.startsWith(`${code}: `)) ?? null;
+
 export class AgentError extends Error {
   override readonly name: string = 'AgentError';
   readonly code: ErrorCode;

@@ -1,9 +1,9 @@
 /** What the operations on a bucket share: the caller's rights, the name's record, and an edit. */
 import { AgentError } from '../base/error.ts';
-import { ProblemError } from '../base/problem-error.ts';
 import type { NameRecord, PublicAction } from '../catalog/names.ts';
 import { isName } from '../content/formats/name-reference.ts';
 import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
+import { refusalReasonOf } from '../names/refusal-reason.ts';
 import { type Caller, checkScope, type Rights } from '../node/access/api.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
@@ -71,11 +71,14 @@ export async function bucketOf(
   return record;
 }
 
+export const isOverQuota = (thrown: unknown): boolean =>
+  refusalReasonOf(thrown) === 'quota-exceeded';
+
 function refusalOfEdit(bucket: string, thrown: unknown): unknown {
-  const members = thrown instanceof ProblemError ? thrown.members : {};
-  if ('missingName' in members) return noBucket(bucket);
+  const reason = refusalReasonOf(thrown);
+  if (reason === 'name-missing') return noBucket(bucket);
   if (!(thrown instanceof AgentError) || thrown.code !== 'conflict') return thrown;
-  if ('currentCid' in members) return conditionFails('another write came first');
+  if (reason === 'entry-changed') return conditionFails('another write came first');
   return new S3Error('InvalidRequest', thrown.message);
 }
 

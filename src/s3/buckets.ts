@@ -1,11 +1,11 @@
 /** Everything that S3 can do. A bucket is a name, and each operation checks its caller. */
 import { asAgentError } from '../base/error.ts';
-import { ProblemError } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { mtimeOfMs } from '../content/formats/attributes.ts';
 import { isName } from '../content/formats/name-reference.ts';
 import type { WantedPolicy } from '../names/bucket-policy.ts';
 import { checkNewName, removeName, setBucketPolicy } from '../names/changes.ts';
+import { refusalReasonOf } from '../names/refusal-reason.ts';
 import { checkScope, type Rights } from '../node/access/api.ts';
 import { commit } from '../node/replica/commit.ts';
 import { latestRead, localRead, plainWrite, type Reading, timeoutMsDefault } from '../pins/api.ts';
@@ -22,8 +22,7 @@ import { createSharedReads } from './shared-reads.ts';
 import { endUpload } from './upload-cleanup.ts';
 import * as uploads from './uploads.ts';
 
-const hasMoved = (thrown: unknown): boolean =>
-  thrown instanceof ProblemError && 'currentVersion' in thrown.members;
+const hasMoved = (thrown: unknown): boolean => refusalReasonOf(thrown) === 'version-changed';
 
 /** The names that the caller reaches, in alphabetical order. */
 async function list({ deps }: BucketDeps, { only }: Rights): Promise<NameRecord[]> {

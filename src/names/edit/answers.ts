@@ -1,6 +1,6 @@
 /** Reads the holders' answers to a request to store a DAG, and explains why they are too few. */
 import type { PeerId } from '../../base/brand.ts';
-import { withoutCode } from '../../base/error.ts';
+import { leadingCodeOf, withoutCode } from '../../base/error.ts';
 import type { Outcome } from '../../replication/machine/api.ts';
 import type { Refusal } from '../../wire/edit-message.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
@@ -35,9 +35,8 @@ export const hasFailed = (answer: Outcome<CopyStatus> | undefined): boolean =>
 
 export function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
   if (answer === undefined) return false;
-  return answer.ok
-    ? !!answer.value.lastError?.startsWith('disk-full')
-    : answer.error.code === 'disk-full';
+  const code = answer.ok ? leadingCodeOf(answer.value.lastError ?? '') : answer.error.code;
+  return code === 'disk-full';
 }
 
 /** Whether the holder would answer the same again: no node has a block, or it refuses the DAG. */

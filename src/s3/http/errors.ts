@@ -2,6 +2,7 @@
 import { STATUS_CODES } from 'node:http';
 import type { ErrorCode } from '../../base/error.ts';
 import { problemOf, withNodeNames } from '../../http/server/problem.ts';
+import { isOverQuota } from '../access.ts';
 import { type S3Code, S3Error } from '../error.ts';
 import { type Answer, xmlAnswer } from './call.ts';
 
@@ -37,7 +38,7 @@ export function failureOf(
   { requestId, isKnown }: Asking,
 ): Failure {
   const problem = withNodeNames(problemOf(thrown), nameOf);
-  const code = 'quotaBytes' in problem ? 'QuotaExceeded' : codes[problem.code];
+  const code = isOverQuota(thrown) ? 'QuotaExceeded' : codes[problem.code];
   const { s3Code, status, message } =
     thrown instanceof S3Error ? thrown : new S3Error(code ?? 'ServiceUnavailable', problem.detail);
   const shown = isKnown || status < 500 || s3Code === 'SlowDown' ? message : STATUS_CODES[status];
