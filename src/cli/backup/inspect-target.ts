@@ -16,7 +16,7 @@ import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { lacksText, shownLack } from './lack-text.ts';
+import { lacksText, shownLack } from './shortfall-text.ts';
 import { damageText, reportDamage, vanishedText } from './target-contents.ts';
 import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 

@@ -21,7 +21,7 @@ import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
 import { type Options, restore } from './file-backup.ts';
-import { lacksText, restoreCommand, shownLack } from './lack-text.ts';
+import { lacksText, restoreCommand, shownLack } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { incompleteText, snapshotText } from './target-options.ts';
 

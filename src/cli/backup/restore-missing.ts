@@ -20,7 +20,7 @@ import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { namedPinText, type Options } from './file-backup.ts';
-import { lacksText, shownLack } from './lack-text.ts';
+import { lacksText, shownLack } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { uploadDags } from './upload-dags.ts';
 

@@ -21,7 +21,7 @@ import {
   topOf,
   uploadFound,
 } from './found-content.ts';
-import { restoreCommand } from './lack-text.ts';
+import { restoreCommand } from './shortfall-text.ts';
 import { snapshotText } from './target-options.ts';
 
 export const unchanged = 'is unchanged';

@@ -22,8 +22,8 @@ import type { Io } from '../io.ts';
 import { firstOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
-import { lossesText, shownLosses } from './lack-text.ts';
 import { restoreName, unchanged } from './restore-name.ts';
+import { lossesText, shownLosses } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { snapshotText } from './target-options.ts';
 

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { createPrng } from '../../../src/base/prng.ts';
-import type { ShownLack } from '../../../src/cli/backup/lack-text.ts';
+import type { ShownLack } from '../../../src/cli/backup/shortfall-text.ts';
 import { filesBelow } from '../../e2e/shared/backup-target.ts';
 import { bytesIn, dayMs, type Files, fakeCluster, onDiskOf } from './fake-cluster.ts';
 import { harms, watchPacks } from './harms.ts';
