@@ -114,10 +114,10 @@ export const targets: readonly Target[] = [
   {
     file: 'src/names/edit/forwarder.ts',
     // The cache of holders only saves a query.
-    except: /known|namesMax|holdersLastMs/,
+    except: /known|namesMax|holdersTtlMs/,
     tests: editTests('forwarder'),
     reasons: {
-      'without if (runtime.nowMs() >= deadlineMs) return obstacle;':
+      'without if (runtime.nowMs() >= deadlineMs) return timeoutRefusal;':
         'The queue refuses a late edit too. Only the cause in the message may differ.',
     },
   },

@@ -50,7 +50,7 @@ const belowNode = [
 const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
 const contentFeatures = ['pins', 'publish', 'names', 's3', 'backup'];
 const belowPins = ['base', 'wire', 'system', 'catalog', 'content', 'node'];
-const belowDoors = [
+const belowApis = [
   'base',
   'wire',
   'wording',
@@ -88,8 +88,8 @@ const layers: Record<string, readonly string[]> = {
   s3: [...belowPins, 'pins', 'names'],
   backup: [...belowPins, 'store', 'replication', 'operations', 'pins'],
   's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
-  http: [...belowDoors, 'mcp', 'client'],
-  agent: [...belowDoors, 'store', 'consensus', 'filecoin', 'http', 'client'],
+  http: [...belowApis, 'mcp', 'client'],
+  agent: [...belowApis, 'store', 'consensus', 'filecoin', 'http', 'client'],
   cli: [
     'base',
     'wire',
@@ -219,8 +219,8 @@ test('no files import each other in a circle, outside consensus/', () => {
   expect([...waiting.keys()]).toEqual([]);
 });
 
-/** What a door may not do. The timers that it has end with their response. */
-const doorBans: readonly (readonly [RegExp, string])[] = [
+/** What an API may not do. The timers that it has end with their response. */
+const apiBans: readonly (readonly [RegExp, string])[] = [
   [/\bpropose\b|\bproposerOf\b|\bcommit\(/, 'proposes'],
   [/\bcreateReconcileLoop\b|\bcreatePinset\b|\.loops\b/, 'runs a loop'],
   [/\bDatabaseSync\b|\bopenDatabase\b|\bcreatePublicContent\b/, 'has a database'],
@@ -229,17 +229,17 @@ const doorBans: readonly (readonly [RegExp, string])[] = [
 const responseTimers = ['src/http/server/access.ts', 'src/http/v1/event.ts'];
 
 test('http/ only translates', () => {
-  const doors = sources.filter(({ layer }) => layer === 'http' || layer === 's3/http');
-  const wrong = doors.flatMap(({ path, text }) =>
-    doorBans.flatMap(([pattern, what]) => (pattern.test(code(text)) ? `${path} ${what}` : [])),
+  const apis = sources.filter(({ layer }) => layer === 'http' || layer === 's3/http');
+  const wrong = apis.flatMap(({ path, text }) =>
+    apiBans.flatMap(([pattern, what]) => (pattern.test(code(text)) ? `${path} ${what}` : [])),
   );
   expect(wrong).toEqual([]);
-  const timers = doors.filter(({ text }) => /\bsetInterval\b/.test(code(text)));
+  const timers = apis.filter(({ text }) => /\bsetInterval\b/.test(code(text)));
   expect(timers.map(({ path }) => path).sort()).toEqual(responseTimers);
 });
 
-test('no door imports the routes of another', () => {
-  const doorOf = (path: string) => /^src\/http\/(v1|gateway|compat\/\w+)\//.exec(path)?.[1];
+test('no API imports the routes of another', () => {
+  const apiOf = (path: string) => /^src\/http\/(v1|gateway|compat\/\w+)\//.exec(path)?.[1];
   const hasRoutes = new Set(
     sources.flatMap(({ path, text }) => (/\bRoute\b/.test(code(text)) ? path : [])),
   );
@@ -247,7 +247,7 @@ test('no door imports the routes of another', () => {
     .filter(({ path }) => isBelow(path, 'http') && path !== 'src/http/server/routes.ts')
     .flatMap((source) =>
       targetsOf(source)
-        .filter((target) => ![undefined, doorOf(source.path)].includes(doorOf(target)))
+        .filter((target) => ![undefined, apiOf(source.path)].includes(apiOf(target)))
         .filter((target) => hasRoutes.has(target))
         .map((target) => `${source.path} imports ${target}`),
     );

@@ -1,4 +1,4 @@
-/** The agent as the program that runs it sees it. The doors get only `Agent`. */
+/** The agent as the program that runs it sees it. The APIs get only `Agent`. */
 
 import type { ConfigFile } from '../daemons/edited-options.ts';
 import type { Agent } from '../http/agent.ts';
@@ -23,7 +23,7 @@ export interface AgentControls {
   setMcp(state: StatusPage['mcp']): void;
 }
 
-/** What the services offer: to the doors, and to the operations on content. */
+/** What the services offer: to the APIs, and to the operations on content. */
 export type Facade = Omit<Agent, 'pinset'> & NameDeps;
 
 export type RunningAgent = Agent & Facade & AgentControls;

@@ -1,7 +1,7 @@
 /** What the step machine that edits names reads from this node, and how it reaches the others. */
 
 import type { EditPorts } from '../names/api.ts';
-import { relayedCalls } from '../names/edit-rpc.ts';
+import { createEditRpcCalls } from '../names/edit-rpc.ts';
 import { stateVersionOf } from '../wire/configuration.ts';
 import { isRecorded } from '../wire/features.ts';
 import type { Context } from './context.ts';
@@ -29,7 +29,7 @@ export function editPortsOf({ clock, onFailure }: Context, services: Services): 
       isSearchEnabled: () => services.search.current()?.isEnabled ?? false,
     },
     calls: {
-      ...relayedCalls(node, replication),
+      ...createEditRpcCalls(node, replication),
       'catalog.catchUp': ({ timeoutMs }) => node.replica.read(timeoutMs),
       takers: replication.takers,
     },

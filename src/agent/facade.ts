@@ -1,4 +1,4 @@
-/** Passes each call of a door or an operation to the service that owns it. */
+/** Passes each call of an API or an operation to the service that owns it. */
 import { forwardReads } from '../content/forward-reads.ts';
 import { passEdits } from '../names/edit-rpc.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';

@@ -29,29 +29,33 @@ export const headBytesMax = 512;
 const cipherName = 'chacha20-poly1305';
 
 /** The place of a chunk in its file, which its tag covers. */
-export interface ChunkPlace {
+export interface ChunkPosition {
   readonly number: number;
   readonly isLast: boolean;
 }
 
-function nonceOf({ number, isLast }: ChunkPlace): Buffer {
+function nonceOf({ number, isLast }: ChunkPosition): Buffer {
   const nonce = Buffer.alloc(12);
   nonce.writeUIntBE(number, 5, 6);
   nonce[11] = Number(isLast);
   return nonce;
 }
 
-function sealChunk(key: KeyObject, place: ChunkPlace, plain: Uint8Array): [Buffer, Buffer] {
-  const cipher = createCipheriv(cipherName, key, nonceOf(place), { authTagLength: tagBytes });
+function sealChunk(key: KeyObject, position: ChunkPosition, plain: Uint8Array): [Buffer, Buffer] {
+  const cipher = createCipheriv(cipherName, key, nonceOf(position), { authTagLength: tagBytes });
   const body = cipher.update(plain);
   cipher.final();
   return [body, cipher.getAuthTag()];
 }
 
 /** null if the chunk is not what was written at this place. */
-export function openChunk(key: KeyObject, place: ChunkPlace, sealed: Uint8Array): Buffer | null {
+export function openChunk(
+  key: KeyObject,
+  position: ChunkPosition,
+  sealed: Uint8Array,
+): Buffer | null {
   if (sealed.length < tagBytes) return null;
-  const cipher = createDecipheriv(cipherName, key, nonceOf(place), { authTagLength: tagBytes });
+  const cipher = createDecipheriv(cipherName, key, nonceOf(position), { authTagLength: tagBytes });
   cipher.setAuthTag(sealed.subarray(-tagBytes));
   const plain = cipher.update(sealed.subarray(0, -tagBytes));
   try {
@@ -210,7 +214,7 @@ export async function* decrypted(
 /** Each step doubles the time and the memory of scrypt. 17 takes 128 MiB. */
 export const workFactorDefault = 17;
 const workFactorMax = 20;
-const wrapping: ChunkPlace = { number: 0, isLast: false };
+const wrapping: ChunkPosition = { number: 0, isLast: false };
 
 function scryptKey(passphrase: string, salt: Uint8Array, workFactor: number): Promise<KeyObject> {
   const labelled = Buffer.concat([Buffer.from('age-encryption.org/v1/scrypt'), salt]);

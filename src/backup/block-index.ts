@@ -11,13 +11,13 @@ import type { Generation, PackId } from './layout.ts';
 import {
   type BlockKind,
   blockKinds,
+  completePacksOf,
   type IndexEntry,
   type PackFacts,
   type PackIndex,
   readIndex,
-  soundAmong,
 } from './pack-index.ts';
-import { inLanes } from './parallel.ts';
+import { forEachParallel } from './parallel.ts';
 import { nullIfLost, type Repository } from './repository.ts';
 import type { Workspace } from './workspace.ts';
 
@@ -33,7 +33,7 @@ const schema = `
     key BLOB, pack INTEGER, offset INTEGER, length INTEGER, kind INTEGER, PRIMARY KEY (key, pack)
   ) WITHOUT ROWID`;
 
-export interface Place extends IndexEntry {
+export interface BlockLocation extends IndexEntry {
   readonly pack: PackId;
 }
 
@@ -46,13 +46,13 @@ export interface BlockIndex {
   /** The sizes of all blocks, as often as each was written. */
   blockBytes(): number;
   /** Where the block was written, in intact packs first. */
-  placesOf(key: WalkKey): Place[];
+  locationsOf(key: WalkKey): BlockLocation[];
   /** The places of the block that stand for everything below it too. */
-  wholePlacesOf(key: WalkKey): Place[];
+  wholeLocationsOf(key: WalkKey): BlockLocation[];
   /** Notes a pack. It is intact if the generation has its files. */
   add(pack: PackId, index: PackIndex): void;
   /** Judges the packs again, after the generation's files have changed. */
-  judge(): void;
+  refresh(): void;
 }
 
 export const blobOf = (key: WalkKey): Buffer => Buffer.from(key, 'latin1');
@@ -78,7 +78,7 @@ function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex 
   const ids = new Map<number, PackId>();
   const facts = new Map<PackId, PackFacts>();
   let intact = new Map<PackId, PackFacts>();
-  let sound = new Set<PackId>();
+  let complete = new Set<PackId>();
   for (const row of db.prepare('SELECT * FROM packs').iterate()) {
     ids.set(Number(row.number), String(row.id));
     facts.set(String(row.id), JSON.parse(String(row.facts)));
@@ -91,17 +91,17 @@ function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex 
     files.has(paths.index(id)) &&
     !files.has(paths.mark(id));
 
-  function placesOf(key: WalkKey): Place[] {
-    const places = selectBlock.all(blobOf(key)).map((row): Place => {
+  function locationsOf(key: WalkKey): BlockLocation[] {
+    const locations = selectBlock.all(blobOf(key)).map((row): BlockLocation => {
       const pack = present(ids.get(Number(row.pack)), 'the pack of a block');
       const kind = Number(row.kind) as BlockKind;
       return { key, pack, offset: Number(row.offset), length: Number(row.length), kind };
     });
-    return places.sort((a, b) => Number(intact.has(b.pack)) - Number(intact.has(a.pack)));
+    return locations.sort((a, b) => Number(intact.has(b.pack)) - Number(intact.has(a.pack)));
   }
 
-  const standsForAll = ({ pack, kind }: Place): boolean =>
-    kind === blockKinds.leaf ? intact.has(pack) : kind === blockKinds.whole && sound.has(pack);
+  const coversSubtree = ({ pack, kind }: BlockLocation): boolean =>
+    kind === blockKinds.leaf ? intact.has(pack) : kind === blockKinds.whole && complete.has(pack);
 
   return {
     generation,
@@ -109,8 +109,8 @@ function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex 
     blockBytes: () => Number(db.prepare('SELECT total(length) AS sum FROM blocks').get()?.sum),
     factsOf: (pack) => facts.get(pack),
     intact: () => [...intact.keys()],
-    placesOf,
-    wholePlacesOf: (key) => placesOf(key).filter(standsForAll),
+    locationsOf,
+    wholeLocationsOf: (key) => locationsOf(key).filter(coversSubtree),
     add(pack, { entries, ...own }) {
       inTransaction(() => {
         insertPack.run(pack, JSON.stringify(own));
@@ -123,23 +123,23 @@ function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex 
       if (!isIntact(pack, own)) return;
       // A run relies only on sound packs and on its own, and fails if it can't write one of those.
       intact.set(pack, own);
-      sound.add(pack);
+      complete.add(pack);
     },
-    judge() {
+    refresh() {
       intact = new Map([...facts].filter(([id, own]) => isIntact(id, own)));
-      sound = soundAmong(intact);
+      complete = completePacksOf(intact);
     },
   };
 }
 
-async function fetchLacking(repository: Repository, index: BlockIndex): Promise<void> {
+async function fetchUncached(repository: Repository, index: BlockIndex): Promise<void> {
   const { generation } = index;
-  const lacking = generation.indexed.filter((pack) => index.factsOf(pack) === undefined);
-  await inLanes(lacking, readsAtOnce, async (pack) => {
+  const uncached = generation.indexed.filter((pack) => index.factsOf(pack) === undefined);
+  await forEachParallel(uncached, readsAtOnce, async (pack) => {
     const found = await readIndex(repository, generation, pack).catch(nullIfLost);
     if (found !== null) index.add(pack, found);
   });
-  index.judge();
+  index.refresh();
 }
 
 /** Runs `work` with the generation's cache, after that has got the indexes that it lacks. */
@@ -156,7 +156,7 @@ export function withBlockIndex<T>(
       if (db.prepare("SELECT 1 FROM packs WHERE facts ->> 'isScanned'").get())
         db.exec(forgetScanned);
       const index = createBlockIndex(db, generation);
-      await fetchLacking(repository, index);
+      await fetchUncached(repository, index);
       return await work(index);
     } finally {
       db.close();

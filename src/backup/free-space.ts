@@ -16,7 +16,7 @@ const runsCompared = 7;
 
 const renewalSchema = z.object({ bytes: z.number() });
 
-export interface Room {
+export interface SpaceReport {
   readonly isRenewalDue: boolean;
   /** Says how the room is short, or is null. */
   readonly shortage: string | null;
@@ -42,7 +42,7 @@ function usualBytesOf({ snapshots }: History, made: Snapshot): number {
   return sizes[(sizes.length - 1) >> 1] ?? 0;
 }
 
-export async function roomAfter(history: History, made: Snapshot): Promise<Room> {
+export async function checkFreeSpace(history: History, made: Snapshot): Promise<SpaceReport> {
   const { repository } = history;
   const { target, generations } = repository;
   const { number, files, paths } = made.generation;
@@ -51,7 +51,7 @@ export async function roomAfter(history: History, made: Snapshot): Promise<Room>
     reserve.runs * usualBytes,
     reserve.share * bytesOfGeneration(made.generation),
   );
-  const short = (free: number, why: string): Room => ({
+  const short = (free: number, why: string): SpaceReport => ({
     isRenewalDue: false,
     shortage: `${target.shown} has only ${sizeOf(free)} free, ${why}`,
   });

@@ -76,7 +76,7 @@ export async function heal(history: History, index: BlockIndex): Promise<Healed>
   const { repository } = history;
   const { faults, files, paths } = index.generation;
   notePackFaults(history, index);
-  index.judge();
+  index.refresh();
   const problems = history
     .packsOf(index.generation)
     .filter((id) => faults.has(id) && !files.has(paths.mark(id)))

@@ -6,7 +6,7 @@ import { type BackupHeader, headerOf } from '../store/backup-file.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import type { Generation, PackId, SnapshotId } from './layout.ts';
 import type { ListFacts } from './list-catalog.ts';
-import { inLanes } from './parallel.ts';
+import { forEachParallel } from './parallel.ts';
 import { nullIfLost, type Repository, readEncryptedJson } from './repository.ts';
 import {
   type FileDeps,
@@ -14,7 +14,7 @@ import {
   pathOf,
   readPart,
   remakeList,
-  type SnapshotPlace,
+  type SnapshotRef,
   storedList,
 } from './snapshot-files.ts';
 import { type Manifest, manifestSchema, type Snapshot } from './snapshots.ts';
@@ -28,7 +28,7 @@ export interface History extends FileDeps {
   /** Newest first. Their manifests list no packs. */
   readonly snapshots: readonly Snapshot[];
   /** Those that are archived, or have lost both the manifest and the catalog. */
-  readonly unread: readonly SnapshotPlace[];
+  readonly unread: readonly SnapshotRef[];
   /** The packs that an index or a manifest tells of. */
   packsOf(generation: Generation): PackId[];
 }
@@ -64,21 +64,21 @@ export function manifestOf(
 }
 
 /** A list that is shorter than the catalog shows that the snapshot was limited. */
-async function remakeManifest(deps: FileDeps, place: SnapshotPlace): Promise<Manifest> {
-  const { id } = place.manifest;
-  const whole = await remakeList(deps, place, null);
+async function remakeManifest(deps: FileDeps, ref: SnapshotRef): Promise<Manifest> {
+  const { id } = ref.manifest;
+  const whole = await remakeList(deps, ref, null);
   const names: string[] = [];
   let pins = 0;
   try {
-    for await (const entry of storedList(deps.repository, place))
+    for await (const entry of storedList(deps.repository, ref))
       if (entry.type === 'name') names.push(entry.name);
       else pins += Number(!isPackPin(entry));
   } catch (thrown) {
-    noteLoss(place, 'list', thrown);
+    noteLoss(ref, 'list', thrown);
     return manifestOf(id, whole, null);
   }
   if (names.length === whole.names && pins === whole.pins) return manifestOf(id, whole, null);
-  return manifestOf(id, await remakeList(deps, place, names), names);
+  return manifestOf(id, await remakeList(deps, ref, names), names);
 }
 
 function nullIfArchived(thrown: unknown): null {
@@ -86,22 +86,19 @@ function nullIfArchived(thrown: unknown): null {
   throw thrown;
 }
 
-export async function readManifest(deps: FileDeps, place: SnapshotPlace): Promise<Manifest | null> {
-  const schema = manifestSchema.refine(({ id }) => id === place.manifest.id, 'It has another id');
+export async function readManifest(deps: FileDeps, ref: SnapshotRef): Promise<Manifest | null> {
+  const schema = manifestSchema.refine(({ id }) => id === ref.manifest.id, 'It has another id');
   try {
-    return await readEncryptedJson(deps.repository, pathOf(place, 'manifest'), schema);
+    return await readEncryptedJson(deps.repository, pathOf(ref, 'manifest'), schema);
   } catch (thrown) {
-    noteLoss(place, 'manifest', thrown);
-    return remakeManifest(deps, place).catch(nullIfLost);
+    noteLoss(ref, 'manifest', thrown);
+    return remakeManifest(deps, ref).catch(nullIfLost);
   }
 }
 
-const positionInCatalog = (
-  repository: Repository,
-  place: SnapshotPlace,
-): Promise<Position | null> =>
-  headerOf(readPart(repository, place, 'catalog'), pathOf(place, 'catalog'))
-    .then(positionOf, (thrown: unknown) => noteLoss(place, 'catalog', thrown))
+const positionInCatalog = (repository: Repository, ref: SnapshotRef): Promise<Position | null> =>
+  headerOf(readPart(repository, ref, 'catalog'), pathOf(ref, 'catalog'))
+    .then(positionOf, (thrown: unknown) => noteLoss(ref, 'catalog', thrown))
     .catch(nullIfArchived);
 
 interface Found {
@@ -122,24 +119,24 @@ function newestFirst(found: readonly Found[]): Snapshot[] {
 
 export async function readHistory(repository: Repository, folder: string): Promise<History> {
   const { generations } = repository;
-  const places = generations.flatMap((generation) =>
-    generation.snapshots.map((id): SnapshotPlace => ({ generation, manifest: { id } })),
+  const refs = generations.flatMap((generation) =>
+    generation.snapshots.map((id): SnapshotRef => ({ generation, manifest: { id } })),
   );
   const packs = new Map(generations.map((one) => [one, new Set(one.indexed)]));
-  const found = new Map<SnapshotPlace, Found>();
-  await inLanes(places, readsAtOnce, async (place) => {
-    const { generation } = place;
-    const manifest = await readManifest({ repository, folder }, place).catch(nullIfArchived);
+  const found = new Map<SnapshotRef, Found>();
+  await forEachParallel(refs, readsAtOnce, async (ref) => {
+    const { generation } = ref;
+    const manifest = await readManifest({ repository, folder }, ref).catch(nullIfArchived);
     if (manifest === null) return;
     for (const pack of manifest.packs.splice(0)) packs.get(generation)?.add(pack);
-    const position = manifest.position ?? (await positionInCatalog(repository, place));
-    found.set(place, { snapshot: { generation, manifest }, position });
+    const position = manifest.position ?? (await positionInCatalog(repository, ref));
+    found.set(ref, { snapshot: { generation, manifest }, position });
   });
   return {
     repository,
     folder,
-    snapshots: newestFirst(places.flatMap((place) => found.get(place) ?? [])),
-    unread: places.filter((place) => !found.has(place)),
+    snapshots: newestFirst(refs.flatMap((ref) => found.get(ref) ?? [])),
+    unread: refs.filter((ref) => !found.has(ref)),
     packsOf: (generation) => [...(packs.get(generation) ?? [])],
   };
 }

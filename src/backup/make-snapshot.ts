@@ -11,13 +11,13 @@ import { AgentError } from '../base/error.ts';
 import { type BackupHold, endingOf, heldStatesMax } from '../wire/backup-hold.ts';
 import { type BlockIndex, withBlockIndex } from './block-index.ts';
 import { hasMarks } from './damage.ts';
-import { type Room, roomAfter } from './free-space.ts';
+import { checkFreeSpace, type SpaceReport } from './free-space.ts';
 import { checkSample, type Healed, heal } from './heal.ts';
 import { type History, manifestOf, readHistory } from './history.ts';
 import { currentOf, emptyGeneration, type Generation, keyPath, newSnapshotId } from './layout.ts';
 import { type ListFacts, listCatalog } from './list-catalog.ts';
 import { createPackWriter, type PackWriter } from './pack-writer.ts';
-import { giveUp } from './prune.ts';
+import { deleteUnfinished } from './prune.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
 import { type SendDeps, sendDags } from './send-dags.ts';
 import { sendFile } from './snapshot-files.ts';
@@ -26,7 +26,7 @@ import type { Target } from './targets/api.ts';
 import type { Workspace } from './workspace.ts';
 
 /** The cluster, as a run needs it. */
-export interface BackupSource extends Pick<SendDeps, 'readBlocks' | 'mayPass'> {
+export interface BackupSource extends Pick<SendDeps, 'readBlocks' | 'isTransient'> {
   /** A backup file without blocks. */
   backupFile(): Promise<AsyncIterable<Uint8Array>>;
   /** Sets what the cluster keeps for this run. The caller renews the hold, and ends it. */
@@ -49,7 +49,7 @@ export interface MadeSnapshot extends Healed {
   readonly warnings: readonly string[];
   /** Whether the target has ever been found damaged, so that something may still be lost. */
   readonly hasMarks: boolean;
-  readonly room: Room;
+  readonly space: SpaceReport;
 }
 
 /** An unfinished generation is continued only on request, since it may never fit. */
@@ -117,7 +117,7 @@ async function sendSnapshot(
   history: History,
   index: BlockIndex,
   source: BackupSource,
-  taking: Promise<ListFacts>,
+  catalog: Promise<ListFacts>,
   options: RunOptions,
 ): Promise<MadeSnapshot> {
   const { workspace, only } = options;
@@ -127,7 +127,7 @@ async function sendSnapshot(
   const { paths, files } = generation;
   const { backupFile, listFile } = filesIn(workspace);
   const warnings = await checkSample(repository, index);
-  const facts = await taking;
+  const facts = await catalog;
   if (facts.header.clusterId !== repository.clusterId)
     throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
   if (repository.generations.length === 0) await checkKey(repository);
@@ -168,7 +168,7 @@ async function sendSnapshot(
     ...healed,
     warnings,
     hasMarks: repository.generations.some(hasMarks),
-    room: await roomAfter(history, { generation, manifest }),
+    space: await checkFreeSpace(history, { generation, manifest }),
   };
 }
 
@@ -180,9 +180,10 @@ async function afterFailure(
 ): Promise<unknown> {
   const current = currentOf(repository.generations);
   if (!(thrown instanceof AgentError) || thrown.code !== 'disk-full' || !current) return thrown;
-  const isGivenUp =
-    generation !== current && (await giveUp(repository, generation.number).catch(() => false));
-  const advice = isGivenUp
+  const isDeleted =
+    generation !== current &&
+    (await deleteUnfinished(repository, generation.number).catch(() => false));
+  const advice = isDeleted
     ? `The new generation was deleted again, and backups go on in generation ${current.number}`
     : "'backup prune' deletes old and unfinished generations";
   return new AgentError('disk-full', `${thrown.message}. ${advice}`, { cause: thrown });
@@ -194,14 +195,14 @@ export async function makeSnapshot(
   source: BackupSource,
   options: RunOptions,
 ): Promise<MadeSnapshot> {
-  const taking = takeCatalog(source, options);
-  const settled = Promise.allSettled([taking]);
+  const catalog = takeCatalog(source, options);
+  const settled = Promise.allSettled([catalog]);
   try {
     const repository = await open();
     const history = await readHistory(repository, options.workspace.folder);
     const generation = generationFor(repository, options.isNewGeneration);
     return await withBlockIndex(repository, generation, options.workspace, (index) =>
-      sendSnapshot(history, index, source, taking, options),
+      sendSnapshot(history, index, source, catalog, options),
     ).catch(async (thrown: unknown) => {
       throw await afterFailure(repository, generation, thrown);
     });

@@ -78,18 +78,18 @@ export async function readIndex(
 }
 
 /** The intact packs whose whole nodes still stand for their subtrees. */
-export function soundAmong(intact: ReadonlyMap<PackId, PackFacts>): Set<PackId> {
-  const sound = new Set(intact.keys());
-  const relying = new Map<PackId, PackId[]>();
+export function completePacksOf(intact: ReadonlyMap<PackId, PackFacts>): Set<PackId> {
+  const complete = new Set(intact.keys());
+  const dependents = new Map<PackId, PackId[]>();
   const broken: PackId[] = [];
   for (const [id, { leavesIn, nodesIn }] of intact) {
     if (![...leavesIn, ...nodesIn].every((other) => intact.has(other))) broken.push(id);
     for (const other of nodesIn) {
-      if (!relying.has(other)) relying.set(other, []);
-      relying.get(other)?.push(id);
+      if (!dependents.has(other)) dependents.set(other, []);
+      dependents.get(other)?.push(id);
     }
   }
   for (let id = broken.pop(); id !== undefined; id = broken.pop())
-    if (sound.delete(id)) for (const above of relying.get(id) ?? []) broken.push(above);
-  return sound;
+    if (complete.delete(id)) for (const above of dependents.get(id) ?? []) broken.push(above);
+  return complete;
 }

@@ -49,17 +49,17 @@ const endOf = ({ offset, length }: IndexEntry): number => offset + length;
 const joined = (parts: Buffer[]): Buffer =>
   (parts.length === 1 && parts[0]) || Buffer.concat(parts);
 
-function* runsOf<Entry extends IndexEntry>(entries: readonly Entry[]): Generator<Entry[]> {
-  let run: Entry[] = [];
+function* groupsOf<Entry extends IndexEntry>(entries: readonly Entry[]): Generator<Entry[]> {
+  let group: Entry[] = [];
   for (const entry of entries) {
-    const last = run.at(-1);
+    const last = group.at(-1);
     if (last !== undefined && entry.offset - endOf(last) > gapBytesMax) {
-      yield run;
-      run = [];
+      yield group;
+      group = [];
     }
-    run.push(entry);
+    group.push(entry);
   }
-  if (run.length > 0) yield run;
+  if (group.length > 0) yield group;
 }
 
 export function createBackupPackReader(repository: Repository, { paths }: Generation): PackReader {
@@ -101,21 +101,21 @@ export function createBackupPackReader(repository: Repository, { paths }: Genera
     }
   }
 
-  async function* readRun<Entry extends IndexEntry>(
+  async function* readGroup<Entry extends IndexEntry>(
     pack: PackFile,
-    run: readonly Entry[],
+    group: readonly Entry[],
   ): AsyncGenerator<[Entry, Uint8Array | null]> {
     // An empty block lies in the chunk of its CID, which ends one byte before it.
     const firstOf = ({ offset, length }: IndexEntry): number =>
       chunkAt(length === 0 ? offset - 1 : offset);
     const lastOf = (entry: IndexEntry): number => chunkAt(endOf(entry) - 1);
-    const [first] = run;
+    const [first] = group;
     if (first === undefined) return;
-    const chunks = chunksOf(pack, firstOf(first), lastOf(run.at(-1) ?? first));
+    const chunks = chunksOf(pack, firstOf(first), lastOf(group.at(-1) ?? first));
     let number = firstOf(first) - 1;
     let chunk: Buffer | null = null;
     try {
-      for (const entry of run) {
+      for (const entry of group) {
         const parts: (Buffer | null)[] = [];
         for (let wanted = firstOf(entry); wanted <= lastOf(entry); wanted++) {
           for (; number < wanted; number++) chunk = (await chunks.next()).value ?? null;
@@ -163,7 +163,7 @@ export function createBackupPackReader(repository: Repository, { paths }: Genera
 
   return {
     async *read(pack, entries) {
-      for (const run of runsOf(entries)) yield* readRun(pack, run);
+      for (const group of groupsOf(entries)) yield* readGroup(pack, group);
     },
     scan,
   };

@@ -11,7 +11,7 @@ import { dagPbCode } from '../content/formats/cid-text.ts';
 import { cidOfWalkKey, type WalkKey } from '../content/formats/dag-walk.ts';
 import { blockBytesMax } from '../content/stores/block-source.ts';
 import { createEncryptor, type Encryptor } from './age.ts';
-import { type BlockIndex, blobOf, type Place } from './block-index.ts';
+import { type BlockIndex, type BlockLocation, blobOf } from './block-index.ts';
 import { type Generation, newPackId, type PackId } from './layout.ts';
 import { type BlockKind, blockKinds, type IndexEntry, writeIndex } from './pack-index.ts';
 import type { Repository } from './repository.ts';
@@ -25,21 +25,21 @@ const emptyNodeBytesMax = 32;
 export const packHeader = carHeader([CID.parse('bafkqaaa')]);
 
 /** Where a block is, with all that is below it. */
-export type WholePlace = Pick<Place, 'pack' | 'kind'>;
+export type SubtreeLocation = Pick<BlockLocation, 'pack' | 'kind'>;
 
 export interface NewBlock {
   readonly key: WalkKey;
   readonly bytes: Uint8Array;
   readonly kind: BlockKind;
   /** Where its children are. */
-  readonly below: Iterable<WholePlace>;
+  readonly below: Iterable<SubtreeLocation>;
 }
 
 export interface PackWriter {
   /** Also knows the blocks that are not sent yet. */
-  wholeAt(key: WalkKey): WholePlace | null;
+  wholeAt(key: WalkKey): SubtreeLocation | null;
   /** Calls must not overlap. Throws the failure of an earlier pack. */
-  add(block: NewBlock): Promise<WholePlace>;
+  add(block: NewBlock): Promise<SubtreeLocation>;
   /** Resolves when all blocks are in the target. */
   flush(): Promise<void>;
   /** Resolves when nothing is being sent any more. */
@@ -87,7 +87,7 @@ export function createPackWriter(
   packBytes = packBytesDefault,
 ): PackWriter {
   const { paths, files } = generation;
-  const unsent = new Map<WalkKey, WholePlace>();
+  const unsent = new Map<WalkKey, SubtreeLocation>();
   const freeBuffers: Buffer[] = [];
   const sending: Promise<void>[] = [];
   const sent = { blocks: 0, bytes: 0 };
@@ -143,7 +143,7 @@ export function createPackWriter(
     for (const { key } of pack.entries) unsent.delete(key);
   }
 
-  const needsNoSpare = ({ pack, kind }: Place): boolean =>
+  const needsNoSpare = ({ pack, kind }: BlockLocation): boolean =>
     kind === blockKinds.leaf || index.factsOf(pack)?.hasSpares === true;
 
   /** Sends the open pack, and waits until at most `leftMax` are being sent. */
@@ -158,7 +158,7 @@ export function createPackWriter(
     while (sending.length > leftMax) await sending.shift();
   }
 
-  async function add({ key, bytes, kind, below }: NewBlock): Promise<WholePlace> {
+  async function add({ key, bytes, kind, below }: NewBlock): Promise<SubtreeLocation> {
     open ??= await begin(freeBuffers.pop() ?? bufferFor(packBytes + blockBytesMax));
     const pack = open;
     if (!isStructure({ key, bytes, kind })) write(pack, { key, bytes, kind });
@@ -169,16 +169,16 @@ export function createPackWriter(
       if (child.pack !== pack.id)
         (child.kind === blockKinds.leaf ? pack.leavesIn : pack.nodesIn).add(child.pack);
     // A node that is written only for its spare is not new.
-    if (kind === blockKinds.leaf || index.wholePlacesOf(key).length === 0) sent.blocks += 1;
-    const place = { pack: pack.id, kind };
-    if (kind !== blockKinds.partial) unsent.set(key, place);
+    if (kind === blockKinds.leaf || index.wholeLocationsOf(key).length === 0) sent.blocks += 1;
+    const location = { pack: pack.id, kind };
+    if (kind !== blockKinds.partial) unsent.set(key, location);
     if (pack.plainBytes >= packBytes || pack.entries.length + pack.nodes.length >= packBlocksMax)
       await close(sendingMax);
-    return place;
+    return location;
   }
 
   return {
-    wholeAt: (key) => unsent.get(key) ?? index.wholePlacesOf(key).find(needsNoSpare) ?? null,
+    wholeAt: (key) => unsent.get(key) ?? index.wholeLocationsOf(key).find(needsNoSpare) ?? null,
     add,
     flush: () => close(0),
     settled: () => Promise.allSettled(sending),

@@ -13,7 +13,7 @@ import { currentOf, type Generation } from './layout.ts';
 import { nullIfLost } from './repository.ts';
 import { agesOf } from './retention.ts';
 import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
-import { lacksOf } from './shortfalls.ts';
+import { shortfallsOf } from './shortfalls.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
 import { isFull, type Listed, type Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
@@ -51,7 +51,7 @@ async function neededFor(contents: Contents, scope: Scope): Promise<Reasons> {
       snapshots.find((one) => covers(one, name)),
       `it is the last of @${name}`,
     );
-  for (const { what, found, lastWhole, losses } of await lacksOf(contents, scope))
+  for (const { what, found, lastWhole, losses } of await shortfallsOf(contents, scope))
     for (const state of [found?.state, lastWhole, ...losses.map(({ older }) => older)])
       reasons.set(state?.snapshot, `the later ones lack parts of ${what}`);
   reasons.set(
@@ -105,33 +105,33 @@ async function planWith(
   { scope, current, expired, old }: Expiry,
 ): Promise<Omit<PrunePlan, 'hasClockJump'>> {
   const reasons = await neededFor(contents, scope);
-  const goes = (one: Snapshot): boolean => expired.includes(one) && !reasons.has(one);
-  const staying = (): Snapshot[] => contents.snapshots.filter((one) => !goes(one));
+  const isPruned = (one: Snapshot): boolean => expired.includes(one) && !reasons.has(one);
+  const retained = (): Snapshot[] => contents.snapshots.filter((one) => !isPruned(one));
   const emptied = (): Generation[] =>
-    old.filter((one) => !staying().some(({ generation }) => generation === one));
-  const relied = new Set<Generation>();
+    old.filter((one) => !retained().some(({ generation }) => generation === one));
+  const referenced = new Set<Generation>();
   if (emptied().length > 0) {
-    const lists = staying().map((one) => readList(contents, one));
+    const lists = retained().map((one) => readList(contents, one));
     const roots = await rootsIn([readWholeList(contents, scope.snapshots[0]), ...lists]);
-    for (const one of (await contents.dags.select(roots)).generations) relied.add(one);
+    for (const one of (await contents.dags.select(roots)).generations) referenced.add(one);
   }
   // A generation without a snapshot is not read.
-  for (const one of emptied().filter((one) => relied.has(one)))
+  for (const one of emptied().filter((one) => referenced.has(one)))
     reasons.set(
       expired.find(({ generation }) => generation === one),
       'its generation has content that is damaged or missing in the later ones',
     );
-  const snapshots = expired.filter(goes);
+  const snapshots = expired.filter(isPruned);
   const namesLost = await namesIn(contents, snapshots);
-  for (const one of staying())
+  for (const one of retained())
     if (namesLost.size > 0)
       for (const name of await namesIn(contents, [one])) namesLost.delete(name);
   const isAged = expired.some(({ generation }) => generation === current);
   return {
     snapshots,
-    generations: emptied().filter((one) => !relied.has(one)),
+    generations: emptied().filter((one) => !referenced.has(one)),
     kept: expired
-      .filter((one) => !goes(one))
+      .filter((one) => !isPruned(one))
       .map((one) => `snapshot ${one.manifest.id} stays, because ${reasons.get(one)}`),
     namesLost: [...namesLost].sort(),
     renewal: isAged ? await renewalOf(contents, current) : null,

@@ -4,11 +4,11 @@ import { askForRenewal } from './free-space.ts';
 import { type Generation, listGenerations } from './layout.ts';
 import type { PrunePlan } from './prune-plan.ts';
 import type { Repository } from './repository.ts';
-import { markNameOf, pathOf, type SnapshotPlace } from './snapshot-files.ts';
+import { markNameOf, pathOf, type SnapshotRef } from './snapshot-files.ts';
 import type { Removal, Target } from './targets/api.ts';
 
 /** A snapshot exists while it has a manifest or a list, and needs its catalog for that long. */
-const pathsOfSnapshot = (snapshot: SnapshotPlace): string[] =>
+const pathsOfSnapshot = (snapshot: SnapshotRef): string[] =>
   (['list', 'manifest', 'catalog', 'spare'] as const).flatMap((part) => [
     pathOf(snapshot, part),
     snapshot.generation.paths.mark(markNameOf(snapshot, part)),
@@ -45,7 +45,7 @@ async function removeAll(target: Target, files: Map<string, number>): Promise<Re
 }
 
 /** Deletes a generation, unless it has a snapshot by now. Resolves with whether it is gone. */
-export async function giveUp({ target }: Repository, number: number): Promise<boolean> {
+export async function deleteUnfinished({ target }: Repository, number: number): Promise<boolean> {
   const generations = (await listGenerations(target)).filter((one) => one.number === number);
   if (generations.some(({ snapshots }) => snapshots.length > 0)) return false;
   await removeAll(target, filesToDelete({ snapshots: [], generations }));
@@ -57,10 +57,10 @@ export async function prune(repository: Repository, plan: PrunePlan): Promise<Re
   const idsIn = (all: readonly Generation[]): string =>
     all.flatMap(({ snapshots }) => snapshots).join();
   // Reading back may take days, so a run may add a snapshot to a generation that stays.
-  const staying = generations.filter((one) => !plan.generations.includes(one));
+  const retained = generations.filter((one) => !plan.generations.includes(one));
   const known = new Set(generations.flatMap(({ snapshots }) => snapshots));
   const now = (await listGenerations(target)).map((one) =>
-    staying.some(({ number }) => number === one.number)
+    retained.some(({ number }) => number === one.number)
       ? { ...one, snapshots: one.snapshots.filter((id) => known.has(id)) }
       : one,
   );

@@ -20,7 +20,7 @@ import {
 } from './age.ts';
 import { type Generation, keyPath, listGenerations } from './layout.ts';
 import type { Target } from './targets/api.ts';
-import { isDraft } from './targets/folder.ts';
+import { isTempFile } from './targets/folder.ts';
 
 const format = 1;
 
@@ -83,11 +83,12 @@ async function repositoryOf(
 }
 
 /** What a desktop or a NAS puts into any folder. */
-const isLitter = (path: string): boolean =>
+const isSystemFile = (path: string): boolean =>
   /(^|\/)(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini|@eaDir\/.*)$/.test(path);
 
 async function firstFileOf(target: Target): Promise<string | null> {
-  for await (const { path } of target.list()) if (!isDraft(path) && !isLitter(path)) return path;
+  for await (const { path } of target.list())
+    if (!isTempFile(path) && !isSystemFile(path)) return path;
   return null;
 }
 
@@ -120,7 +121,10 @@ export async function findRepository(
 }
 
 /** A key that was pasted back may have gained spaces or empty lines. Drops them if it needs to. */
-export async function fittingPassphrase(target: Target, given: Uint8Array): Promise<Uint8Array> {
+export async function trimPassphraseIfNeeded(
+  target: Target,
+  given: Uint8Array,
+): Promise<Uint8Array> {
   const trimmed = Buffer.from(Buffer.from(given).toString().trim());
   if (!isUtf8(given) || trimmed.equals(given)) return given;
   // Whoever opens the target next gets any other error again.
@@ -152,7 +156,10 @@ export function checkOwner({ target, clusterId }: Repository, own: string): void
   );
 }
 
-/** Like `claimRepository`, but refuses an empty target, as the mount point of an absent disk is. */
+/**
+ * Like `openOrInitRepository`, but refuses an empty target, as the mount point of an absent disk
+ * is.
+ */
 export async function reopenRepository(target: Target, owner: Owner): Promise<Repository> {
   const found = await findRepository(target, owner.passphrase);
   if (found === null)
@@ -166,7 +173,7 @@ export async function reopenRepository(target: Target, owner: Owner): Promise<Re
 }
 
 /** Opens a target for a cluster's backups. An empty one gets its key. */
-export async function claimRepository(target: Target, owner: Owner): Promise<Repository> {
+export async function openOrInitRepository(target: Target, owner: Owner): Promise<Repository> {
   const { passphrase, clusterId, workFactor = workFactorDefault } = owner;
   const found = await findRepository(target, passphrase);
   if (found !== null) {
@@ -178,7 +185,7 @@ export async function claimRepository(target: Target, owner: Owner): Promise<Rep
   const recipient = passphraseRecipient(typedForm(passphrase), workFactor);
   const sealedKey = await buffer(encrypted(recipient, [Buffer.from(text)]));
   // Another first run may have been faster.
-  if ((await firstFileOf(target)) !== null) return claimRepository(target, owner);
+  if ((await firstFileOf(target)) !== null) return openOrInitRepository(target, owner);
   await target.put(keyPath, () => [sealedKey]);
   return repositoryOf({ target, generations: [] }, sealedKey, text);
 }

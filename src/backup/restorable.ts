@@ -62,7 +62,7 @@ interface Version extends Linked {
   readonly state: State;
 }
 
-interface Mending {
+interface Repair {
   readonly dags: Dags;
   readonly folders: FolderBlocks;
   readonly losses: Loss[];
@@ -72,7 +72,7 @@ const isWhole = async (dags: Dags, cid: CID): Promise<boolean> =>
   (await dags.statesOf([cid]))[0] === 'whole';
 
 /** null if it is lost, or anything but a folder. */
-async function folderAt({ dags, folders }: Mending, cid: CID): Promise<FolderBlock | null> {
+async function folderAt({ dags, folders }: Repair, cid: CID): Promise<FolderBlock | null> {
   if ((await dags.statesOf([cid]))[0] === 'lost') return null;
   return folders.read(cid).catch((thrown: unknown) => {
     if (thrown instanceof Error && thrown.name === 'NotUnixFSError') return null;
@@ -82,15 +82,15 @@ async function folderAt({ dags, folders }: Mending, cid: CID): Promise<FolderBlo
 
 /** The versions of an entry back to its creation. Before that, the path meant something else. */
 async function versionsOf(
-  mending: Mending,
+  repair: Repair,
   parents: readonly Version[],
   name: string,
 ): Promise<Version[]> {
   const versions: Version[] = [];
   for (const { cid, state } of parents) {
-    const folder = await folderAt(mending, cid);
+    const folder = await folderAt(repair, cid);
     if (folder === null) continue;
-    const read = await findEntry(mending.folders, folder, name).then(
+    const read = await findEntry(repair.folders, folder, name).then(
       (entry) => ({ entry }),
       nullIfLost,
     );
@@ -102,76 +102,76 @@ async function versionsOf(
 }
 
 /** The first of the versions that is whole, or a folder with something left. */
-async function firstLeft(
-  mending: Mending,
+async function firstRestorable(
+  repair: Repair,
   versions: readonly Version[],
   path: readonly string[],
 ): Promise<Version | null> {
   for (const [at, version] of versions.entries()) {
-    if (await isWhole(mending.dags, version.cid)) return version;
-    const folder = await folderAt(mending, version.cid);
+    if (await isWhole(repair.dags, version.cid)) return version;
+    const folder = await folderAt(repair, version.cid);
     if (folder === null) continue;
-    const around = { state: version.state, older: versions.slice(at + 1), path };
-    const links = await mendedLinks(mending, folder, around);
+    const parent = { state: version.state, older: versions.slice(at + 1), path };
+    const links = await repairLinks(repair, folder, parent);
     const isShard = folder.isShard && links.length > 0;
-    return { ...version, ...(await mending.folders.write({ ...folder, isShard, links })) };
+    return { ...version, ...(await repair.folders.write({ ...folder, isShard, links })) };
   }
   return null;
 }
 
-interface Around {
+interface FolderContext {
   readonly state: State;
   /** The older versions of the folder. */
   readonly older: readonly Version[];
   readonly path: readonly string[];
 }
 
-async function mendedEntry(
-  mending: Mending,
+async function repairEntry(
+  repair: Repair,
   own: Linked,
   name: string,
-  { state, older, path }: Around,
+  { state, older, path }: FolderContext,
 ): Promise<Linked | null> {
-  const versions = [{ ...own, state }, ...(await versionsOf(mending, older, name))];
-  const left = await firstLeft(mending, versions, [...path, name]);
+  const versions = [{ ...own, state }, ...(await versionsOf(repair, older, name))];
+  const left = await firstRestorable(repair, versions, [...path, name]);
   if (left?.state !== state)
-    mending.losses.push({ path: [...path, name].join('/'), older: left?.state ?? null });
+    repair.losses.push({ path: [...path, name].join('/'), older: left?.state ?? null });
   return left;
 }
 
-async function mendedShard(
-  mending: Mending,
+async function repairShard(
+  repair: Repair,
   { cid }: Linked,
-  around: Around,
+  parent: FolderContext,
 ): Promise<Linked | null> {
-  const shard = await folderAt(mending, cid);
+  const shard = await folderAt(repair, cid);
   if (shard === null) {
-    mending.losses.push({ path: [...around.path, '*'].join('/'), older: null });
+    repair.losses.push({ path: [...parent.path, '*'].join('/'), older: null });
     return null;
   }
-  const links = await mendedLinks(mending, shard, around);
-  return links.length === 0 ? null : mending.folders.write({ ...shard, links });
+  const links = await repairLinks(repair, shard, parent);
+  return links.length === 0 ? null : repair.folders.write({ ...shard, links });
 }
 
-async function mendedLinks(
-  mending: Mending,
+async function repairLinks(
+  repair: Repair,
   { isShard, links }: FolderBlock,
-  around: Around,
+  parent: FolderContext,
 ): Promise<WrittenLink[]> {
-  const states = await mending.dags.statesOf(links.map((link) => targetOfLink(link).cid));
-  const mended: WrittenLink[] = [];
+  const states = await repair.dags.statesOf(links.map((link) => targetOfLink(link).cid));
+  const repaired: WrittenLink[] = [];
   for (const [at, link] of links.entries()) {
     if (states[at] === 'whole') {
-      mended.push(link);
+      repaired.push(link);
       continue;
     }
     const own = targetOfLink(link);
     const left = await (isShard && leadsToShard(link)
-      ? mendedShard(mending, own, around)
-      : mendedEntry(mending, own, link.name.slice(isShard ? 2 : 0), around));
-    if (left !== null) mended.push(linkTo(link.name, left));
+      ? repairShard(repair, own, parent)
+      : repairEntry(repair, own, link.name.slice(isShard ? 2 : 0), parent));
+    if (left !== null) repaired.push(linkTo(link.name, left));
   }
-  return mended;
+  return repaired;
 }
 
 async function lookUp(
@@ -193,7 +193,7 @@ export async function restorable(
   states: readonly State[],
   path: readonly string[] = [],
 ): Promise<Restorable> {
-  const mending: Mending = { dags, folders: createFolderBlocks(dags.load), losses: [] };
+  const repair: Repair = { dags, folders: createFolderBlocks(dags.load), losses: [] };
   const tried: State[] = [];
   const versions: Version[] = [];
   let lastWhole: State | null = null;
@@ -210,12 +210,12 @@ export async function restorable(
     lastWhole = state;
     break;
   }
-  const left = await firstLeft(mending, versions, path);
+  const left = await firstRestorable(repair, versions, path);
   return {
     found: left && { state: left.state, root: left.cid },
     skipped: left === null ? tried : tried.slice(0, tried.indexOf(left.state)),
-    losses: mending.losses,
-    made: mending.folders.written,
+    losses: repair.losses,
+    made: repair.folders.written,
     lastWhole,
   };
 }

@@ -82,17 +82,19 @@ export async function statesOfNames(
     const entries = await namesAt(contents, scope, snapshot);
     if (entries === null) continue;
     const byName = new Map(entries.map((one) => [one.name, one]));
-    for (const [name, lives] of all) {
+    for (const [name, incarnations] of all) {
       const listed = byName.get(name);
-      const states = present(lives.at(-1), 'the states of a name');
+      const states = present(incarnations.at(-1), 'the states of a name');
       if (listed)
         addStates(states, snapshot, listed, scope.isExact ? [listed.cid] : listed.versions);
-      else if (states.size > 0 && covers(snapshot, name)) lives.push(new Map());
+      else if (states.size > 0 && covers(snapshot, name)) incarnations.push(new Map());
     }
   }
-  const joined = (lives: Map<string, State>[]): State[] =>
-    lives.flatMap((states, removals) => [...states.values()].map((one) => ({ ...one, removals })));
-  return new Map([...all].map(([name, lives]) => [name, joined(lives)]));
+  const joined = (incarnations: Map<string, State>[]): State[] =>
+    incarnations.flatMap((states, removals) =>
+      [...states.values()].map((one) => ({ ...one, removals })),
+    );
+  return new Map([...all].map(([name, incarnations]) => [name, joined(incarnations)]));
 }
 
 /** A CID has one state, or none. One that is no pin may still be a file or folder inside one. */

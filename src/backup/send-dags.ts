@@ -21,7 +21,7 @@ import { createPace } from '../content/formats/pace.ts';
 import { blockBytesMax } from '../content/stores/block-source.ts';
 import { swept } from '../system/buffer-sweeper.ts';
 import { blockKinds } from './pack-index.ts';
-import type { PackWriter, WholePlace } from './pack-writer.ts';
+import type { PackWriter, SubtreeLocation } from './pack-writer.ts';
 import { withRetries } from './retry.ts';
 
 const batchLimits = { blocks: 2000, bytes: 128 * 1024 * 1024 };
@@ -41,7 +41,7 @@ export interface SendDeps {
   /** A CAR with these blocks in order, without those that no node has. */
   readonly readBlocks: (wanted: readonly WantedBlock[]) => AsyncIterable<Uint8Array>;
   /** Whether a failure of `readBlocks` may pass. */
-  readonly mayPass: (thrown: unknown) => boolean;
+  readonly isTransient: (thrown: unknown) => boolean;
   readonly writer: Pick<PackWriter, 'wholeAt' | 'add'>;
   /** Counts the bytes that are read or skipped. */
   readonly onProgress: (bytes: number) => void;
@@ -56,7 +56,7 @@ interface Pin {
  * Why a DAG is incomplete. `missing`: the agent was asked for one of its blocks in vain. `unread`:
  * some were only given up with a broken pin, so another pin may still have them all.
  */
-type Lack = 'missing' | 'unread';
+type Gap = 'missing' | 'unread';
 
 /** A block that the target lacks, until it is written or given up. */
 interface Node {
@@ -67,16 +67,16 @@ interface Node {
   /** null stands for a pin whose root it is. */
   readonly parents: (Node | null)[];
   /** Where its children are, once for each pack and kind; null until its links are known. */
-  below: Map<string, WholePlace> | null;
+  below: Map<string, SubtreeLocation> | null;
   /** The children that are not done. */
   waitingFor: number;
-  lack: Lack | null;
+  gap: Gap | null;
   bytes: Uint8Array | null;
 }
 
-function noteChild(parent: Node, child: WholePlace | Lack): void {
+function noteChild(parent: Node, child: SubtreeLocation | Gap): void {
   if (typeof child !== 'string') parent.below?.set(`${child.kind}${child.pack}`, child);
-  else if (parent.lack !== 'missing') parent.lack = child;
+  else if (parent.gap !== 'missing') parent.gap = child;
 }
 
 /** null for a block that does not fit its codec. No node can have a whole copy of its pin. */
@@ -109,13 +109,13 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     claimedBytes: number | null,
     parent: Node | null,
     pin: Pin,
-  ): WholePlace | 'missing' | 'open' {
+  ): SubtreeLocation | 'missing' | 'open' {
     const known = open.get(key);
-    const place = known ? null : writer.wholeAt(key);
-    if (known || place || incomplete.has(key)) {
+    const location = known ? null : writer.wholeAt(key);
+    if (known || location || incomplete.has(key)) {
       onProgress(claimedBytes ?? 0);
       known?.parents.push(parent);
-      return known ? 'open' : (place ?? 'missing');
+      return known ? 'open' : (location ?? 'missing');
     }
     const node = {
       key,
@@ -124,7 +124,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
       parents: [parent],
       below: null,
       waitingFor: 0,
-      lack: null,
+      gap: null,
       bytes: null,
     };
     open.set(key, node);
@@ -132,34 +132,34 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     return 'open';
   }
 
-  async function write(node: Node, bytes: Uint8Array): Promise<WholePlace | Lack> {
-    const { key, lack, below } = node;
-    const isPartial = lack !== null;
+  async function write(node: Node, bytes: Uint8Array): Promise<SubtreeLocation | Gap> {
+    const { key, gap, below } = node;
+    const isPartial = gap !== null;
     const kind = blockKinds[isPartial ? 'partial' : below === null ? 'leaf' : 'whole'];
-    const place = await writer.add({
+    const location = await writer.add({
       key,
       bytes,
       kind,
       below: isPartial ? [] : (below?.values() ?? []),
     });
-    return lack ?? place;
+    return gap ?? location;
   }
 
   /** Writes the node, or gives it up. It writes the parents that are then done too. */
-  async function finish(first: Node, answer: Uint8Array | Lack): Promise<void> {
-    const done: [Node, Uint8Array | Lack][] = [[first, answer]];
+  async function finish(first: Node, answer: Uint8Array | Gap): Promise<void> {
+    const done: [Node, Uint8Array | Gap][] = [[first, answer]];
     for (const [node, bytes] of done) {
-      const place = typeof bytes === 'string' ? bytes : await write(node, bytes);
+      const location = typeof bytes === 'string' ? bytes : await write(node, bytes);
       open.delete(node.key);
-      if (place === 'missing') incomplete.add(node.key);
+      if (location === 'missing') incomplete.add(node.key);
       for (const parent of node.parents) {
         if (parent === null) {
           const cid = cidText(cidOfWalkKey(node.key));
-          if (place === 'missing') missing.push(cid);
-          if (place === 'unread') again.push({ cid, bytes: node.claimedBytes });
+          if (location === 'missing') missing.push(cid);
+          if (location === 'unread') again.push({ cid, bytes: node.claimedBytes });
           continue;
         }
-        noteChild(parent, place);
+        noteChild(parent, location);
         parent.waitingFor -= 1;
         if (parent.waitingFor > 0) continue;
         waitingBytes -= parent.bytes?.length ?? 0;
@@ -205,7 +205,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     for (let bytes = 0; batch.length < batchLimits.blocks && bytes < batchLimits.bytes; ) {
       const node = await nextNode();
       if (node === undefined) break;
-      if (node.pin.misses >= missesMax) await finish(node, node.lack ?? 'unread');
+      if (node.pin.misses >= missesMax) await finish(node, node.gap ?? 'unread');
       else {
         batch.push(node);
         bytes += node.claimedBytes ?? unknownBytes;
@@ -242,10 +242,10 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
   }
 
   /** A response that breaks off is asked for again from where it ended. */
-  async function* repeating(batch: readonly Node[]): AsyncGenerator<[Node, Uint8Array | null]> {
+  async function* readBatch(batch: readonly Node[]): AsyncGenerator<[Node, Uint8Array | null]> {
     let answered = 0;
     const rest = () => (answered < batch.length ? answersTo(batch.slice(answered)) : []);
-    for await (const answer of withRetries(rest, { shouldRetry: deps.mayPass, pause: wait })) {
+    for await (const answer of withRetries(rest, { shouldRetry: deps.isTransient, pause: wait })) {
       answered += 1;
       yield answer;
     }
@@ -253,7 +253,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
 
   try {
     for (let batch = await nextBatch(); batch.length > 0; batch = await nextBatch())
-      for await (const [node, bytes] of repeating(batch)) {
+      for await (const [node, bytes] of readBatch(batch)) {
         if (bytes === null) node.pin.misses += 1;
         await (bytes === null ? finish(node, 'missing') : take(node, bytes));
       }

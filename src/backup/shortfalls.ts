@@ -23,7 +23,7 @@ export interface BrokenPin extends ListedRoot {
   readonly cause: Cause;
 }
 
-export interface Lack extends Omit<Restorable, 'made'> {
+export interface Shortfall extends Omit<Restorable, 'made'> {
   /** `@NAME` or a CID, as `restore --only` takes it. */
   readonly what: string;
   readonly pin: BrokenPin;
@@ -45,7 +45,7 @@ async function brokenIn(
   const broken: BrokenPin[] = [];
   const batch: Omit<BrokenPin, 'cause'>[] = [];
 
-  async function judge(): Promise<void> {
+  async function checkBatch(): Promise<void> {
     const pins = batch.splice(0);
     const states = await dags.statesOf(pins.map(({ root }) => root));
     for (const pin of pins.filter((_, at) => states[at] !== 'whole')) {
@@ -58,9 +58,9 @@ async function brokenIn(
   for await (const pin of rootsOf(list)) {
     const root = wantedCid(pin.cid);
     if (root !== null) batch.push({ ...pin, root });
-    if (batch.length >= rootsAtOnce) await judge();
+    if (batch.length >= rootsAtOnce) await checkBatch();
   }
-  await judge();
+  await checkBatch();
   return broken;
 }
 
@@ -71,11 +71,11 @@ export async function damagedIn(contents: Contents, snapshot: Snapshot): Promise
 }
 
 /** Names come first. Search results are left out, since they are no user's content. */
-export async function lacksOfPins(
+export async function shortfallsOfPins(
   contents: Contents,
   scope: Scope,
   pins: readonly BrokenPin[],
-): Promise<Lack[]> {
+): Promise<Shortfall[]> {
   const states = await statesOfNames(
     contents,
     scope,
@@ -95,36 +95,36 @@ export async function lacksOfPins(
         own: [{ cid: pin.root, snapshot, listed: pin, isCurrent: true, wasSaved }],
       };
     });
-  const lacks: Lack[] = [];
+  const shortfalls: Shortfall[] = [];
   for (const { what, pin, own } of [...ofNames, ...ofPins]) {
     const { made: _made, ...left } = await restorable(contents.dags, own);
-    lacks.push({ what, pin, ...left });
+    shortfalls.push({ what, pin, ...left });
   }
-  return lacks;
+  return shortfalls;
 }
 
 /** What a restore of the scope's first catalog lacks. */
-export async function lacksOf(contents: Contents, scope: Scope): Promise<Lack[]> {
+export async function shortfallsOf(contents: Contents, scope: Scope): Promise<Shortfall[]> {
   const [snapshot] = scope.snapshots;
-  const surprises = contents.dags.surprises();
+  const damageCount = contents.dags.damageCount();
   const broken = await brokenIn(contents, snapshot, readWholeList(contents, snapshot));
-  const lacks = await lacksOfPins(contents, scope, broken);
-  return contents.dags.surprises() === surprises ? lacks : lacksOf(contents, scope);
+  const shortfalls = await shortfallsOfPins(contents, scope, broken);
+  return contents.dags.damageCount() === damageCount ? shortfalls : shortfallsOf(contents, scope);
 }
 
 /** Whether a restore has failed to bring something back. A name may have an older state. */
-export const counts = ({ pin, found }: Lack): boolean =>
+export const failsRestore = ({ pin, found }: Shortfall): boolean =>
   pin.cause !== 'excused' || (pin.currentOf.length > 0 && found !== null);
 
 /** The CIDs whose lack fails no restore. */
-export function excusedAmong(lacks: readonly Lack[]): Set<string> {
-  const excused = new Set(lacks.map(({ pin }) => pin.cid));
-  for (const { pin } of lacks.filter(counts)) excused.delete(pin.cid);
+export function excusedAmong(shortfalls: readonly Shortfall[]): Set<string> {
+  const excused = new Set(shortfalls.map(({ pin }) => pin.cid));
+  for (const { pin } of shortfalls.filter(failsRestore)) excused.delete(pin.cid);
   return excused;
 }
 
 /** Whether the target has lost a part of the newest state that it had. */
-export const isDamage = ({ pin, found, skipped, losses }: Lack): boolean =>
+export const isDamage = ({ pin, found, skipped, losses }: Shortfall): boolean =>
   pin.cause === 'damaged' ||
   skipped.some(({ wasSaved }) => wasSaved) ||
   (losses.length > 0 && found?.state.wasSaved === true);

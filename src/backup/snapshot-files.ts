@@ -15,7 +15,7 @@ import { isLoss, type Repository, readEncryptedFile } from './repository.ts';
 import { type Listed, listEntriesOf, type Snapshot } from './snapshots.ts';
 
 /** A snapshot whose manifest need not be known. */
-export interface SnapshotPlace {
+export interface SnapshotRef {
   readonly generation: Generation;
   readonly manifest: { readonly id: SnapshotId };
 }
@@ -26,14 +26,14 @@ export interface FileDeps {
   readonly folder: string;
 }
 
-export const pathOf = ({ generation, manifest }: SnapshotPlace, part: SnapshotPart): string =>
+export const pathOf = ({ generation, manifest }: SnapshotRef, part: SnapshotPart): string =>
   generation.paths.snapshot(manifest.id, part);
 
-export const markNameOf = (snapshot: SnapshotPlace, part: SnapshotPart): string =>
+export const markNameOf = (snapshot: SnapshotRef, part: SnapshotPart): string =>
   basename(pathOf(snapshot, part));
 
 /** Throws anything but a loss again. */
-export function noteLoss(snapshot: SnapshotPlace, part: SnapshotPart, thrown: unknown): null {
+export function noteLoss(snapshot: SnapshotRef, part: SnapshotPart, thrown: unknown): null {
   if (!isLoss(thrown)) throw thrown;
   snapshot.generation.faults.set(markNameOf(snapshot, part), thrown.message);
   return null;
@@ -65,14 +65,14 @@ export async function sendFile(
 /** Release 0.5 did not compress. */
 export const readPart = (
   repository: Repository,
-  snapshot: SnapshotPlace,
+  snapshot: SnapshotRef,
   part: SnapshotPart,
 ): AsyncIterable<Uint8Array> => unpacked(readEncryptedFile(repository, pathOf(snapshot, part)));
 
 /** Writes the snapshot's catalog to a local file, which `restore` takes. */
 export async function fetchCatalog(
   repository: Repository,
-  snapshot: SnapshotPlace,
+  snapshot: SnapshotRef,
   file: string,
 ): Promise<void> {
   async function fetch(part: SnapshotPart): Promise<void> {
@@ -90,14 +90,14 @@ export async function fetchCatalog(
 
 const listFileOf = (
   folder: string,
-  { manifest }: SnapshotPlace,
+  { manifest }: SnapshotRef,
   only: readonly string[] | null,
 ): string => join(folder, `${manifest.id}.${only === null ? 'whole' : 'limited'}`);
 
 /** Makes a local list from the catalog. */
 export async function remakeList(
   deps: FileDeps,
-  snapshot: SnapshotPlace,
+  snapshot: SnapshotRef,
   only: readonly string[] | null,
 ): Promise<ListFacts & { readonly file: string }> {
   const file = listFileOf(deps.folder, snapshot, only);
@@ -124,10 +124,7 @@ export async function* listOfCatalog(
   yield* listEntriesOf(createReadStream(file), file);
 }
 
-export const storedList = (
-  repository: Repository,
-  snapshot: SnapshotPlace,
-): AsyncGenerator<Listed> =>
+export const storedList = (repository: Repository, snapshot: SnapshotRef): AsyncGenerator<Listed> =>
   listEntriesOf(readPart(repository, snapshot, 'list'), pathOf(snapshot, 'list'));
 
 /** The names and pins whose content the snapshot was to save. */

@@ -5,7 +5,7 @@
 import { present } from '../base/assert.ts';
 import { blockKey, matchesKey } from '../content/formats/cid-text.ts';
 import { cidOfWalkKey, type WalkKey } from '../content/formats/dag-walk.ts';
-import { type BlockIndex, type Place, withBlockIndex } from './block-index.ts';
+import { type BlockIndex, type BlockLocation, withBlockIndex } from './block-index.ts';
 import { notePackFaults } from './damage.ts';
 import type { History } from './history.ts';
 import type { Generation, PackId } from './layout.ts';
@@ -14,82 +14,85 @@ import { createBackupPackReader, type PackReader } from './pack-reader.ts';
 import type { Workspace } from './workspace.ts';
 
 /** A block from the place that had it, or null with the place that was asked for. */
-type Read = [Place, Uint8Array | null];
+type Read = [BlockLocation, Uint8Array | null];
 
 export interface StoredBlocks {
   /** Those of the newest generation first, and within one those in intact packs. */
-  placesOf(key: WalkKey): Place[];
+  locationsOf(key: WalkKey): BlockLocation[];
   isIntact(pack: PackId): boolean;
   generationOf(pack: PackId): Generation;
   /** Whether the indexes vouch for the block and all below it. */
-  isVouched(key: WalkKey): boolean;
+  isIndexedWhole(key: WalkKey): boolean;
   /** Whether a run has ever written all of it. */
   wasWhole(key: WalkKey): boolean;
-  /** `places` are in one pack, in the order of their offsets. */
-  read(places: readonly Place[]): AsyncGenerator<Read>;
+  /** `locations` are in one pack, in the order of their offsets. */
+  read(locations: readonly BlockLocation[]): AsyncGenerator<Read>;
   /** Counts the packs that passed for intact until they were read. */
-  surprises(): number;
+  damageCount(): number;
   blockBytesIn(generation: Generation): number;
 }
 
-interface Home {
+interface PackSource {
   readonly index: BlockIndex;
   readonly reader: PackReader;
 }
 
 function createStoredBlocks(
   indexes: readonly BlockIndex[],
-  homes: ReadonlyMap<PackId, Home>,
+  sources: ReadonlyMap<PackId, PackSource>,
 ): StoredBlocks {
-  const homeOf = (pack: PackId): Home => present(homes.get(pack), 'the generation of a pack');
-  let surprises = 0;
+  const sourceOf = (pack: PackId): PackSource =>
+    present(sources.get(pack), 'the generation of a pack');
+  let damageCount = 0;
 
-  const placesOf = (key: WalkKey): Place[] =>
-    indexes.flatMap((index) => index.placesOf(key)).filter(({ pack }) => homes.has(pack));
+  const locationsOf = (key: WalkKey): BlockLocation[] =>
+    indexes.flatMap((index) => index.locationsOf(key)).filter(({ pack }) => sources.has(pack));
 
   function noteDamage(index: BlockIndex, id: PackId): void {
     const { faults, paths } = index.generation;
     if (!faults.has(id)) faults.set(id, `${paths.pack(id)} is damaged`);
     if (!index.isIntact(id)) return;
-    surprises += 1;
-    index.judge();
+    damageCount += 1;
+    index.refresh();
   }
 
-  async function* readPack(places: readonly Place[]): AsyncGenerator<Read> {
-    const id = places[0]?.pack;
+  async function* readPack(locations: readonly BlockLocation[]): AsyncGenerator<Read> {
+    const id = locations[0]?.pack;
     if (id === undefined) return;
-    const { index, reader } = homeOf(id);
+    const { index, reader } = sourceOf(id);
     const file = { id, bytes: index.factsOf(id)?.bytes ?? 0 };
-    for await (const [place, bytes] of reader.read(file, places)) {
+    for await (const [location, bytes] of reader.read(file, locations)) {
       // A pack may be marked for a block that was wrong before it was encrypted.
       const isRight =
         bytes !== null &&
-        (index.isIntact(id) || (await matchesKey(blockKey(cidOfWalkKey(place.key)), bytes)));
+        (index.isIntact(id) || (await matchesKey(blockKey(cidOfWalkKey(location.key)), bytes)));
       if (!isRight) noteDamage(index, id);
-      yield [place, isRight ? bytes : null];
+      yield [location, isRight ? bytes : null];
     }
   }
 
-  async function readElsewhere(lost: Place): Promise<Read> {
-    for (const place of placesOf(lost.key).filter(({ pack }) => pack !== lost.pack)) {
-      const [found] = await Array.fromAsync(readPack([place]));
+  async function readElsewhere(lost: BlockLocation): Promise<Read> {
+    for (const location of locationsOf(lost.key).filter(({ pack }) => pack !== lost.pack)) {
+      const [found] = await Array.fromAsync(readPack([location]));
       if (found?.[1]) return found;
     }
     return [lost, null];
   }
 
   return {
-    placesOf,
-    isIntact: (pack) => homeOf(pack).index.isIntact(pack),
-    generationOf: (pack) => homeOf(pack).index.generation,
-    isVouched: (key) => indexes.some((index) => index.wholePlacesOf(key).length > 0),
+    locationsOf,
+    isIntact: (pack) => sourceOf(pack).index.isIntact(pack),
+    generationOf: (pack) => sourceOf(pack).index.generation,
+    isIndexedWhole: (key) => indexes.some((index) => index.wholeLocationsOf(key).length > 0),
     wasWhole: (key) =>
-      indexes.some((index) => index.placesOf(key).some(({ kind }) => kind !== blockKinds.partial)),
-    async *read(places) {
-      for await (const found of readPack(places))
+      indexes.some((index) =>
+        index.locationsOf(key).some(({ kind }) => kind !== blockKinds.partial),
+      ),
+    async *read(locations) {
+      for await (const found of readPack(locations))
         yield found[1] === null ? await readElsewhere(found[0]) : found;
     },
-    surprises: () => surprises,
+    damageCount: () => damageCount,
     blockBytesIn: (generation) =>
       indexes.find((one) => one.generation === generation)?.blockBytes() ?? 0,
   };
@@ -104,18 +107,18 @@ export function withStoredBlocks<T>(
   // Nothing may come to rely on a generation without snapshots, since it may be given up.
   const left = repository.generations.filter(({ snapshots }) => snapshots.length > 0);
   const indexes: BlockIndex[] = [];
-  const homes = new Map<PackId, Home>();
+  const sources = new Map<PackId, PackSource>();
 
   function openNext(): Promise<T> {
     const generation = left.pop();
-    if (generation === undefined) return work(createStoredBlocks(indexes, homes));
+    if (generation === undefined) return work(createStoredBlocks(indexes, sources));
     return withBlockIndex(repository, generation, workspace, async (index) => {
       const reader = createBackupPackReader(repository, generation);
       notePackFaults(history, index);
       for (const id of history.packsOf(generation)) {
         const bytes = generation.files.get(generation.paths.pack(id));
         if (bytes === undefined) continue;
-        homes.set(id, { index, reader });
+        sources.set(id, { index, reader });
         // A pack whose index is lost still has its blocks.
         if (index.factsOf(id) === undefined) index.add(id, await reader.scan({ id, bytes }));
       }

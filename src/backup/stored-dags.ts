@@ -30,7 +30,7 @@ export interface Selection {
   blocks(onProgress: (bytes: number) => void): AsyncGenerator<Block>;
 }
 
-export interface StoredDags extends Pick<StoredBlocks, 'surprises' | 'blockBytesIn'> {
+export interface StoredDags extends Pick<StoredBlocks, 'damageCount' | 'blockBytesIn'> {
   /** As far as the damage is known. The answers hold until there is another surprise. */
   statesOf(roots: readonly CID[]): Promise<DagState[]>;
   wasWhole(root: CID): boolean;
@@ -72,7 +72,7 @@ async function select(
 
   async function* blocks(onProgress: (bytes: number) => void): AsyncGenerator<Block> {
     for (const pack of packs)
-      for await (const [{ key, length }, bytes] of stored.read(walk.placesIn(pack))) {
+      for await (const [{ key, length }, bytes] of stored.read(walk.locationsIn(pack))) {
         onProgress(length);
         if (bytes === null) isWhole = false;
         else yield { cid: cidOfWalkKey(key), bytes };
@@ -94,20 +94,22 @@ function createStoredDags(
   async function statesOf(roots: readonly CID[]): Promise<DagState[]> {
     const keys = roots.map(keysOf);
     do {
-      if (surveyedAt !== stored.surprises()) survey.clear();
-      surveyedAt = stored.surprises();
+      if (surveyedAt !== stored.damageCount()) survey.clear();
+      surveyedAt = stored.damageCount();
       await survey.add(keys.flat());
-    } while (surveyedAt !== stored.surprises());
+    } while (surveyedAt !== stored.damageCount());
     return keys.map((own) => own.map(survey.stateOf).find((one) => one !== 'whole') ?? 'whole');
   }
 
   return {
     statesOf,
-    surprises: stored.surprises,
+    damageCount: stored.damageCount,
     blockBytesIn: stored.blockBytesIn,
     wasWhole: (root) => stored.wasWhole(walkKey(root)),
     async load(cid) {
-      const [found] = await Array.fromAsync(stored.read(stored.placesOf(walkKey(cid)).slice(0, 1)));
+      const [found] = await Array.fromAsync(
+        stored.read(stored.locationsOf(walkKey(cid)).slice(0, 1)),
+      );
       const bytes = inlineBytes(cid) ?? found?.[1];
       if (bytes) return bytes;
       throw new AgentError('damaged', `block ${cid} is lost in ${repository.target.shown}`);
@@ -124,7 +126,7 @@ export function withContents<T>(
   { trustsIndexes = true } = {},
 ): Promise<T> {
   return withStoredBlocks(history, workspace, async (stored) => {
-    const skips = trustsIndexes ? stored.isVouched : undefined;
+    const skips = trustsIndexes ? stored.isIndexedWhole : undefined;
     const survey = createStoredWalk(stored, join(workspace.folder, 'survey.sqlite'), skips);
     const selected = createStoredWalk(stored, join(workspace.folder, 'selected.sqlite'));
     try {

@@ -6,10 +6,10 @@ import { rmSync } from 'node:fs';
 import { linksOf } from '../content/formats/dag.ts';
 import { cidOfWalkKey, keyOfLink, type WalkKey } from '../content/formats/dag-walk.ts';
 import { openDatabase } from '../system/sqlite.ts';
-import { blobOf, keyOfBlob, type Place } from './block-index.ts';
+import { type BlockLocation, blobOf, keyOfBlob } from './block-index.ts';
 import type { PackId } from './layout.ts';
 import { type BlockKind, blockKinds } from './pack-index.ts';
-import { inLanes } from './parallel.ts';
+import { forEachParallel } from './parallel.ts';
 import type { StoredBlocks } from './stored-blocks.ts';
 
 const packsAtOnce = 8;
@@ -37,13 +37,13 @@ export interface StoredWalk {
   stateOf(key: WalkKey): DagState;
   isWhole(): boolean;
   packs(): PackId[];
-  placesIn(pack: PackId): Place[];
+  locationsIn(pack: PackId): BlockLocation[];
   sizes(): { readonly bytes: number; readonly nodeBytes: number };
   clear(): void;
   close(): void;
 }
 
-const placeOf = (row: Record<string, unknown>): Place => ({
+const locationOf = (row: Record<string, unknown>): BlockLocation => ({
   key: keyOfBlob(row.key),
   pack: String(row.pack),
   offset: Number(row.offset),
@@ -91,21 +91,21 @@ export function createStoredWalk(
 
   function visit(key: WalkKey, parent: WalkKey | null): void {
     if (skips(key)) return;
-    const [place] = broken.has(key) ? [] : blocks.placesOf(key);
-    if (place === undefined) {
+    const [location] = broken.has(key) ? [] : blocks.locationsOf(key);
+    if (location === undefined) {
       noteBroken(key, 'lost');
       if (parent !== null) noteBroken(parent, 'partial');
       return;
     }
-    const { pack, offset, length, kind } = place;
+    const { pack, offset, length, kind } = location;
     const isToRead = kind !== blockKinds.leaf || !blocks.isIntact(pack);
     insert.run(blobOf(key), pack, offset, length, kind, isToRead ? level : null);
     if (isToRead && parent !== null) insertLink.run(blobOf(key), blobOf(parent));
   }
 
   async function follow(at: number, from: PackId): Promise<void> {
-    const places = levelOfPack.all(at, from).map(placeOf);
-    for await (const [{ key, pack, offset }, bytes] of blocks.read(places)) {
+    const locations = levelOfPack.all(at, from).map(locationOf);
+    for await (const [{ key, pack, offset }, bytes] of blocks.read(locations)) {
       if (bytes === null) {
         remove.run(blobOf(key));
         noteBroken(key, 'lost');
@@ -122,13 +122,13 @@ export function createStoredWalk(
       for (let rows = levelPacks.all(level); rows.length > 0; rows = levelPacks.all(level)) {
         const at = level;
         level += 1;
-        await inLanes(rows, packsAtOnce, ({ pack }) => follow(at, String(pack)));
+        await forEachParallel(rows, packsAtOnce, ({ pack }) => follow(at, String(pack)));
       }
     },
     stateOf: (key) => broken.get(key) ?? 'whole',
     isWhole: () => broken.size === 0,
     packs: () => allPacks.all().map(({ pack }) => String(pack)),
-    placesIn: (pack) => allOfPack.all(pack).map(placeOf),
+    locationsIn: (pack) => allOfPack.all(pack).map(locationOf),
     sizes() {
       const row = sums.get();
       return { bytes: Number(row?.bytes), nodeBytes: Number(row?.nodes) };

@@ -23,7 +23,7 @@ import { checkPack } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
 import { nullIfLost } from './repository.ts';
 import { scopeOfAll } from './saved-states.ts';
-import { damagedIn, isDamage, type Lack, lacksOf } from './shortfalls.ts';
+import { damagedIn, isDamage, type Shortfall, shortfallsOf } from './shortfalls.ts';
 import { fetchCatalog, noteLoss } from './snapshot-files.ts';
 import type { Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
@@ -45,13 +45,13 @@ export interface CheckedSnapshot {
   readonly affected: { readonly count: number; readonly first: { cid: string; name: string }[] };
 }
 
-export interface Verdict {
+export interface TargetReport {
   /** The files that are missing or damaged. */
   readonly problems: readonly string[];
   /** Newest first. */
   readonly snapshots: readonly CheckedSnapshot[];
   /** What a restore would lack, or null if there is no newest catalog to tell. */
-  readonly lacks: readonly Lack[] | null;
+  readonly shortfalls: readonly Shortfall[] | null;
   /** There is damage that a run has yet to heal. */
   readonly awaitsRun: boolean;
   /** No snapshot has lost anything, and each damaged pack has been replaced. */
@@ -114,10 +114,10 @@ async function unreplacedPacks(history: History): Promise<string[]> {
 }
 
 /** Reads the lists of older snapshots only in the generations that are `suspect`. */
-async function judge(
+async function buildReport(
   contents: Contents,
   isSuspect: (generation: Generation) => boolean,
-): Promise<Verdict> {
+): Promise<TargetReport> {
   const { repository, unread } = contents;
   const suspects = repository.generations.filter(isSuspect);
   const snapshots: CheckedSnapshot[] = [];
@@ -132,7 +132,7 @@ async function judge(
     snapshots.push({ snapshot, isIntact, affected: { count: pins.length, first } });
   }
   const scope = scopeOfAll(contents);
-  const lacks = scope && (await lacksOf(contents, scope).catch(nullIfLost));
+  const shortfalls = scope && (await shortfallsOf(contents, scope).catch(nullIfLost));
   const healable = [
     ...(await lostKeysOf(repository)).map(lostKeyText),
     ...(await unreplacedPacks(contents)),
@@ -141,31 +141,34 @@ async function judge(
   const awaitsRun =
     healable.length > 0 ||
     contents.snapshots.some((one) => lostPartsOf(one).length > 0) ||
-    lacks?.some(isDamage) === true;
+    shortfalls?.some(isDamage) === true;
   const isIntact = !awaitsRun && gone.length === 0 && snapshots.every((one) => one.isIntact);
   const problems = [...new Set([...gone, ...healable, ...faultsOf(repository)])];
-  return { problems, snapshots, lacks, awaitsRun, isIntact };
+  return { problems, snapshots, shortfalls, awaitsRun, isIntact };
 }
 
-export const judgeByKnownDamage = (contents: Contents): Promise<Verdict> =>
-  judge(contents, (generation) => generation.faults.size > 0 || hasMarks(generation));
+export const reportKnownDamage = (contents: Contents): Promise<TargetReport> =>
+  buildReport(contents, (generation) => generation.faults.size > 0 || hasMarks(generation));
 
-export async function verifyTarget(history: History, options: VerifyOptions): Promise<Verdict> {
+export async function verifyTarget(
+  history: History,
+  options: VerifyOptions,
+): Promise<TargetReport> {
   const { repository } = history;
   for (const generation of repository.generations.toReversed())
     await readBack(history, generation, options);
   // A restore on another machine has no cache that could stand in for a lost index.
-  const verdict = await withWorkspace(join(history.folder, 'verify'), (fresh) =>
-    withContents(history, fresh, (contents) => judge(contents, () => true), {
+  const report = await withWorkspace(join(history.folder, 'verify'), (fresh) =>
+    withContents(history, fresh, (contents) => buildReport(contents, () => true), {
       trustsIndexes: false,
     }),
   );
-  const problems = [...verdict.problems];
+  const problems = [...report.problems];
   await markFaults(repository).catch((thrown: unknown) => {
     if (!(thrown instanceof AgentError)) throw thrown;
     problems.push(
       `the next backup may not notice that, since it can't be marked: ${thrown.message}`,
     );
   });
-  return { ...verdict, problems };
+  return { ...report, problems };
 }

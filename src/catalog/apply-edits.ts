@@ -2,7 +2,7 @@
  * Applies the commands that make an edit take effect once or never. An entry that moves a name
  * claims its edits first, and is refused as a whole if
  * - its holders may have dropped the new state, because the fence has passed their leases;
- * - an edit is made already, or its door has given it up, or its ticket has expired;
+ * - an edit is made already, or its forwarder has given it up, or its ticket has expired;
  * - an edit came with a token that has been revoked since.
  */
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';

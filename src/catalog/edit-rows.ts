@@ -33,7 +33,7 @@ export interface Made {
 
 export interface TicketRecord {
   readonly made: readonly (Made & { readonly places: readonly number[] })[];
-  /** The door has given up the other edits. */
+  /** The forwarder has given up the other edits. */
   readonly isSettled: boolean;
 }
 

@@ -173,13 +173,13 @@ export function policyOf(
 }
 
 /** A previous version whose files a public name serves for a while. */
-export interface Lending {
+export interface Fallback {
   readonly cid: CidText;
   readonly untilMs: Ms;
 }
 
 /** The last move's, whether or not its time is over. */
-export function lendingOf({ versions, settings }: NameRecord): Lending | null {
+export function fallbackOf({ versions, settings }: NameRecord): Fallback | null {
   const moved = versions[0].keepsPreviousFiles ? versions.findIndex(({ edit }) => !edit) : 0;
   const { hasPreviousFiles, atMs = 0 } = versions[moved] ?? {};
   const previous = versions[moved + 1];

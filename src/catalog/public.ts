@@ -11,7 +11,7 @@ import { reservedPrefix } from '../wire/reserved-keys.ts';
 import type { Row } from '../wire/row.ts';
 import { defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
-import { allNames, type Lending, lendingOf, namesGet, type PublicAction } from './names.ts';
+import { allNames, type Fallback, fallbackOf, namesGet, type PublicAction } from './names.ts';
 import { allPages, defineQuery, pageLimitMax } from './query.ts';
 import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
@@ -56,7 +56,7 @@ export interface PublicRoots {
     name: string;
     cid: CidText;
     domain: string | null;
-    lending: Lending | null;
+    fallback: Fallback | null;
     s3Actions?: PublicAction[];
   }[];
   readonly pins: { cid: CidText; name: string }[];
@@ -69,9 +69,9 @@ export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
   for (const record of allNames(db)) {
     const { name, versions, settings } = record;
     if (!settings.public) continue;
-    const lending = lendingOf(record);
+    const fallback = fallbackOf(record);
     const s3 = settings.bucketPolicy && { s3Actions: [...settings.bucketPolicy.actions] };
-    roots.names.push({ name, cid: versions[0].cid, domain: settings.domain, lending, ...s3 });
+    roots.names.push({ name, cid: versions[0].cid, domain: settings.domain, fallback, ...s3 });
   }
   for (const { entries } of allPages((after) => indexList(db, { ...markRows.range, after })))
     for (const entry of entries) {

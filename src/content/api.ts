@@ -415,7 +415,7 @@ interface ListOptions extends ReadTimeout {
   readonly onGrown?: (entries: number) => void;
 }
 
-/** All reads of content. The doors, the operations and search get them as one object. */
+/** All reads of content. The APIs, the operations and search get them as one object. */
 export interface ContentReads extends Remote<PlainReads> {
   /**
    * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing

@@ -1,5 +1,5 @@
 /**
- * What the doors can ask of the agent. Each door takes the members that it uses. None of them
+ * What the APIs can ask of the agent. Each API takes the members that it uses. None of them
  * proposes: content is changed through `pinset`, and the cluster through `operations`.
  */
 

@@ -84,7 +84,7 @@ export const readName = async (deps: CatalogWriter, { name, timeoutMs }: NameCha
  * A follower learns the result of a change before it applies it, and its gateway would serve the
  * old state meanwhile. The change holds even if this read fails.
  */
-async function appliedHere<T>(deps: CatalogWriter, change: NameChange, result: T): Promise<T> {
+async function afterLocalApply<T>(deps: CatalogWriter, change: NameChange, result: T): Promise<T> {
   await Promise.allSettled([readName(deps, change)]);
   return result;
 }
@@ -101,7 +101,7 @@ export async function changeName<T>(
     async () => plan(await readName(deps, change)),
     `name ${change.name}`,
   );
-  return appliedHere(deps, change, result);
+  return afterLocalApply(deps, change, result);
 }
 
 export async function checkNewName(deps: CatalogWriter): Promise<void> {
@@ -132,7 +132,7 @@ async function checkedSettings(deps: CatalogWriter, move: Move, old: NameRecord 
   if (before.listing && !after.listing) await deps.features.require('hidden-listings');
   if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
   if (move.settings?.bucketPolicy) await deps.features.require('bucket-policies');
-  for (const { id, host, as } of rules.claimsOfName(name, { before, after }, gatewayDomain)) {
+  for (const { id, host, as } of rules.newAddressesOf(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
       throw new AgentError('conflict', `${host} is the ${as} of the name ${owner.name}`);
@@ -154,15 +154,17 @@ async function planDomains(
   return writeDomains(name, wanted, rows);
 }
 
-/** `making` are the commands that pin the new version if it has no pin. They have its policy. */
+/**
+ * `pinCommands` are the commands that pin the new version if it has no pin. They have its policy.
+ */
 async function planMove(
   deps: NameDeps,
   move: Move,
   old: NameRecord | null,
-  making: readonly [PinPut, ...SimpleCommand[]],
+  pinCommands: readonly [PinPut, ...SimpleCommand[]],
 ): Promise<Plan<Moved>> {
   const { name, keyed = null, isRollback } = move;
-  const [{ cid, min, max, on = [] }] = making;
+  const [{ cid, min, max, on = [] }] = pinCommands;
   move.check?.(old);
   const checked = await checkedSettings(deps, move, old);
   const { quotaBytes = null } = checked;
@@ -170,14 +172,15 @@ async function planMove(
   if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
   const hasPolicy = await deps.features.has('name-policies');
   const settings = hasPolicy ? { ...checked, copies: { min, max, on } } : checked;
-  const hold = holdCommands(name, await holdsOf(deps, cid, localRead), making);
+  const hold = holdCommands(name, await holdsOf(deps, cid, localRead), pinCommands);
   const isFollowing = move.follow !== undefined;
   const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
   const domains = await planDomains(deps, name, old, settings);
-  const stays = old?.versions[0].cid === cid;
-  const marks = move.isDerived && !stays ? await markDerived(deps, cid) : [];
+  const isSameCid = old?.versions[0].cid === cid;
+  const marks = move.isDerived && !isSameCid ? await markDerived(deps, cid) : [];
   const commands = rules.moveCommands(old, wanted, [...hold, ...domains, ...marks]);
-  if (stays) return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
+  if (isSameCid)
+    return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
   if (old === null) await checkNewName(deps);
   else if (old.versions.length >= versionsMax.unverified)
     checkVersionCount(name, old.versions.length, supersedes(await pinNow(deps, cid)));
@@ -285,7 +288,7 @@ export async function addVersion(
     const sized = { ...put, bytes: root.bytes, blocks };
     return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
   });
-  return appliedHere(deps, move, result);
+  return afterLocalApply(deps, move, result);
 }
 
 /** Resolves with the current version. */
@@ -328,7 +331,7 @@ export async function planVersionRelease(
   const cids = rules.droppedCids(old, kept);
   const { value: dropped } = await deps.query('holds.get', { cids }, localRead);
   const ofPins = confirmMany ? undefined : await pinCountOf(deps);
-  return rules.trimCommands(old, kept, { dropped, ofPins });
+  return rules.releaseCommands(old, kept, { dropped, ofPins });
 }
 
 export interface Removed {

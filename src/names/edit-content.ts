@@ -27,31 +27,31 @@ export type EditContent =
   | { readonly file: AsyncIterable<Uint8Array> }
   /** The entries of an add. They must have one top-level entry. */
   | { readonly entries: AsyncIterable<AddEntry> }
-  /** A CID or `@NAME`, with or without a path. `isOwn`: the door has read the CID in this name. */
+  /** A CID or `@NAME`, with or without a path. `isOwn`: the API has read the CID in this name. */
   | { readonly source: string; readonly isOwn?: boolean }
   /** New nodes above blocks that the cluster has. */
   | { readonly built: BuiltFile };
 
 /** The name that content is staged for. */
-export interface Home {
+export interface StagingTarget {
   readonly name: string;
   readonly policy: PlacedPin;
   /** The CID of its current version, if it has one. */
   readonly current: CidText | null;
 }
 
-export async function homeOf(
+export async function stagingTargetOf(
   deps: PolicyDeps,
   name: string,
   record: NameRecord | null,
-): Promise<Home> {
+): Promise<StagingTarget> {
   const policy = await policyOfName(deps, record);
   const current = record?.versions[0].cid ?? null;
   return { name, policy: { ...policy, on: ruleOf(policy) }, current };
 }
 
 /** Places the content on the holders of the current version. */
-export const addOptionsOf = ({ name, policy, current }: Home): AddOptions => ({
+export const addOptionsOf = ({ name, policy, current }: StagingTarget): AddOptions => ({
   ...policy,
   name,
   // Equal versions, such as those of empty buckets, share a pin that has only one of their names.
@@ -62,15 +62,15 @@ export const addOptionsOf = ({ name, policy, current }: Home): AddOptions => ({
 });
 
 /** Keeps content on `min` of a name's holders until `end`. */
-export interface Keeper {
-  upload(home: Home, entries: AsyncIterable<AddEntry>): Promise<Linked>;
-  link(home: Home, root: CID): Promise<Linked>;
-  store(home: Home, built: BuiltFile): Promise<Linked>;
+export interface StagingStore {
+  upload(target: StagingTarget, entries: AsyncIterable<AddEntry>): Promise<Linked>;
+  link(target: StagingTarget, root: CID): Promise<Linked>;
+  store(target: StagingTarget, built: BuiltFile): Promise<Linked>;
   end(): Promise<unknown>;
 }
 
 /** Reads as much as a small file has. `rest` is null if that was all. */
-async function headOf(file: AsyncIterable<Uint8Array>, bytesMax: number) {
+async function readHead(file: AsyncIterable<Uint8Array>, bytesMax: number) {
   const reader = file[Symbol.asyncIterator]();
   const head: Uint8Array[] = [];
   for (let bytes = 0; bytes <= bytesMax; ) {
@@ -92,24 +92,24 @@ export interface Staging {
 
 export function createStaging(
   deps: NameDeps,
-  keeper: Keeper,
-  readHome: () => Promise<Home>,
+  stagingStore: StagingStore,
+  readTarget: () => Promise<StagingTarget>,
 ): Staging {
   const blocks: Edit['blocks'] = [];
   let smallBytes = 0;
 
   const upload = async (entries: AsyncIterable<AddEntry>): Promise<Linked> =>
-    keeper.upload(await readHome(), entries);
+    stagingStore.upload(await readTarget(), entries);
 
   async function link(source: string): Promise<Linked> {
-    const home = await readHome();
+    const target = await readTarget();
     const { cid, spelling } = await resolveTarget(deps, source, localRead);
     const root = parseCid(cid, 'cid');
-    return keeper.link(home, spelling.startsWith('Qm') ? root.toV0() : root);
+    return stagingStore.link(target, spelling.startsWith('Qm') ? root.toV0() : root);
   }
 
   async function read(file: AsyncIterable<Uint8Array>): Promise<Linked> {
-    const { head, rest } = await headOf(
+    const { head, rest } = await readHead(
       file,
       Math.min(smallBytesMax, smallBytesPerEditMax - smallBytes),
     );
@@ -135,7 +135,7 @@ export function createStaging(
     },
     stage: async (content) => {
       if ('file' in content) return read(content.file);
-      if ('built' in content) return keeper.store(await readHome(), content.built);
+      if ('built' in content) return stagingStore.store(await readTarget(), content.built);
       return 'entries' in content ? upload(content.entries) : link(content.source);
     },
   };

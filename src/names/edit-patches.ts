@@ -13,18 +13,18 @@ import type { CopyStatus } from '../wire/node-message.ts';
 const patchedBytesMin = 2048;
 const rememberedBytesMax = 4 * 1024 * 1024;
 /** How the text of a dag-pb CID begins. */
-const folderHead = 'bafyb';
+const dagPbPrefix = 'bafyb';
 
 type Blocks = Prepare['blocks'];
 type Block = Blocks[number];
 
 const isLargeFolder = ({ cid, bytes }: Block): boolean =>
-  cid.startsWith(folderHead) && bytes.length >= patchedBytesMin && bytes.length <= patchedBytesMax;
+  cid.startsWith(dagPbPrefix) && bytes.length >= patchedBytesMin && bytes.length <= patchedBytesMax;
 
 /** The folders nearest to the root come last, and change most often. */
 const foldersOf = (blocks: Blocks): Blocks => blocks.filter(isLargeFolder).slice(-patchesMax);
 
-const createMemory = (): LRUCache<string, Blocks> =>
+const createFolderCache = (): LRUCache<string, Blocks> =>
   new LRUCache({
     maxSize: rememberedBytesMax,
     sizeCalculation: (blocks) =>
@@ -58,7 +58,7 @@ export function createPatchSender(): (
   request: Prepare,
   send: Send,
 ) => Promise<CopyStatus> {
-  const sent = createMemory();
+  const sent = createFolderCache();
   return async (to, request, send) => {
     const stream = streamOf(to, request);
     const short = patched(request, sent.get(stream) ?? []);
@@ -74,7 +74,7 @@ export function createPatchSender(): (
 export function createPatchReceiver(
   prepare: (request: Prepare) => Promise<CopyStatus>,
 ): (from: PeerId, request: Patched) => Promise<Prepared> {
-  const received = createMemory();
+  const received = createFolderCache();
   return async (from, { patches = [], ...request }) => {
     const stream = streamOf(from, request);
     const blocks = [...request.blocks];

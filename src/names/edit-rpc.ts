@@ -1,5 +1,6 @@
 /**
- * Carries the requests of edits over the mesh: from doors to editors, and from those to holders.
+ * Carries the requests of edits over the mesh: from forwarders to editors, and from those to
+ * holders.
  */
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -73,7 +74,7 @@ export function serveEdits(
   });
 }
 
-export function relayedCalls(
+export function createEditRpcCalls(
   { mesh, self }: Pick<Node, 'mesh' | 'self'>,
   holder: Holder & Pick<Replication, 'sendLimit'>,
 ): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload' | 'standIns'> {

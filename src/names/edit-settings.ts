@@ -1,4 +1,4 @@
-/** Reads the settings of a name for the answer to an edit. Only some doors need them. */
+/** Reads the settings of a name for the answer to an edit. Only some APIs need them. */
 import { present } from '../base/assert.ts';
 import type { Made } from '../catalog/edit-rows.ts';
 import { settingsDefault } from '../catalog/names.ts';

@@ -8,22 +8,22 @@ import { blockLoader } from '../pins/references.ts';
 import type { NameDeps } from './api.ts';
 import type { Upload } from './edit/api.ts';
 import { uploadMarginMs } from './edit/uploads.ts';
-import { addOptionsOf, type Home, type Keeper } from './edit-content.ts';
+import { addOptionsOf, type StagingStore, type StagingTarget } from './edit-content.ts';
 import type { EditDriver } from './edit-driver.ts';
 
 /** Copies get the edit's time, and what they need at this rate. */
 const bytesPerMsMin = 1000;
 
-interface Terms {
+interface StagingOptions {
   readonly timeoutMs: Ms;
   readonly signal: AbortSignal;
 }
 
-export function keepOnLeases(
+export function createLeaseStaging(
   deps: NameDeps,
   driver: Pick<EditDriver, 'request' | 'post'>,
-  { timeoutMs, signal }: Terms,
-): Keeper {
+  { timeoutMs, signal }: StagingOptions,
+): StagingStore {
   const { view, calls } = deps.editPorts();
   const ids: string[] = [];
   const timeFor = (bytes: number): Ms => timeoutMs + Math.ceil(bytes / bytesPerMsMin);
@@ -34,8 +34,8 @@ export function keepOnLeases(
     for (const id of ids.splice(0)) driver.post({ type: 'upload-ended', id });
   }
 
-  async function spread(
-    { name }: Home,
+  async function replicate(
+    { name }: StagingTarget,
     linked: Linked,
     upload: Pick<Upload, 'id' | 'isLeasedHere' | 'blocks'>,
   ): Promise<Linked> {
@@ -59,20 +59,24 @@ export function keepOnLeases(
   }
 
   return {
-    upload: async (home, entries) => {
+    upload: async (target, entries) => {
       const id = randomUUID();
       const { item, result: isHere } = await deps.add(
         entries,
-        addOptionsOf(home),
+        addOptionsOf(target),
         async ([root]) => {
           if (root.isHere) await leaseHere(id, root.cid, root.bytes);
           return { commands: [], result: () => root.isHere };
         },
       );
-      return spread(home, await linkOf(parseCid(item.cid, 'cid')), { id, isLeasedHere: isHere });
+      return replicate(target, await linkOf(parseCid(item.cid, 'cid')), {
+        id,
+        isLeasedHere: isHere,
+      });
     },
-    link: async (home, root) => spread(home, await linkOf(root), { id: randomUUID() }),
-    store: (home, { blocks, ...linked }) => spread(home, linked, { id: randomUUID(), blocks }),
+    link: async (target, root) => replicate(target, await linkOf(root), { id: randomUUID() }),
+    store: (target, { blocks, ...linked }) =>
+      replicate(target, linked, { id: randomUUID(), blocks }),
     end: async () => end(),
   };
 }

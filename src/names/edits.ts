@@ -24,19 +24,25 @@ import {
   type EditRequest,
   type TreeChange,
 } from '../wire/edit-message.ts';
-import type { SignedEdit, Take, Taken } from '../wire/edit-protocol.ts';
+import type { AttributedEdit, Take, Taken } from '../wire/edit-protocol.ts';
 import { errorCodeOf } from '../wire/frame.ts';
 import type { NameDeps } from './api.ts';
 import type { NameChange } from './changes.ts';
 import { logMsMax } from './edit/api.ts';
 import { batchBytesMax, bytesOfEdit } from './edit/queue.ts';
 import { checkEdit } from './edit/rules.ts';
-import { createStaging, type EditContent, type Home, homeOf, type Keeper } from './edit-content.ts';
+import {
+  createStaging,
+  type EditContent,
+  type StagingStore,
+  type StagingTarget,
+  stagingTargetOf,
+} from './edit-content.ts';
 import { createDamageNotes } from './edit-damage.ts';
 import { type EditDriver, startEditDriver } from './edit-driver.ts';
-import { keepOnLeases } from './edit-uploads.ts';
+import { createLeaseStaging } from './edit-uploads.ts';
 import { createLegacyEdits } from './legacy/edit-queue.ts';
-import { keepInPins } from './legacy/temporary-pins.ts';
+import { createPinStaging } from './legacy/temporary-pins.ts';
 
 /** Edits on this node that upload or wait. Each keeps up to 1 MiB, and most far less. */
 const activeMax = 1024;
@@ -92,21 +98,21 @@ function linksOutside(name: string, change: FileChange): boolean {
   return source?.name !== name || source.version !== undefined;
 }
 
-function signed(
+function attributed(
   caller: Rights,
   { name, idempotencyKey: key = null }: NameEdit,
   edit: Edit,
-): SignedEdit {
+): AttributedEdit {
   const request = (): string => JSON.stringify(['edit', name, edit.changes, edit.expectedVersion]);
   const idempotency = key === null ? null : { key, requestHash: hash('sha256', request(), 'hex') };
   return { ...edit, idempotency, token: apiTokenId.test(caller.id) ? caller.id : null };
 }
 
-/** `outside` runs work without the context of a request, such as the check of its token. */
+/** `outsideRequest` runs work without the context of a request, such as the check of its token. */
 export function createEdits(
   deps: NameDeps,
   stop: AbortSignal,
-  outside: ReturnType<typeof AsyncLocalStorage.snapshot>,
+  outsideRequest: ReturnType<typeof AsyncLocalStorage.snapshot>,
 ): Edits {
   const legacy = createLegacyEdits(deps, stop);
   const withDamage = createDamageNotes(deps);
@@ -117,13 +123,13 @@ export function createEdits(
 
   function driver(): EditDriver {
     if (isFinishing) throw new AgentError('unavailable', 'the agent is stopping');
-    running ??= outside(startEditDriver, deps, stop);
+    running ??= outsideRequest(startEditDriver, deps, stop);
     return running;
   }
 
   const machine: Pick<EditDriver, 'request' | 'post'> = {
-    request: async (name, args) => outside(() => driver().request(name, args)),
-    post: (event) => outside(() => running?.post(event)),
+    request: async (name, args) => outsideRequest(() => driver().request(name, args)),
+    post: (event) => outsideRequest(() => running?.post(event)),
   };
 
   function tracked<T>(work: Promise<T>): Promise<T> {
@@ -134,20 +140,20 @@ export function createEdits(
   async function stage(
     change: NameEdit,
     changes: readonly FileChange[],
-    keeper: Keeper,
+    stagingStore: StagingStore,
   ): Promise<Edit> {
     const { name, expectedVersion = null, timeoutMs = logMsMax } = change;
     const mustStayPrivate = !change.confirmPublic && changes.some((one) => linksOutside(name, one));
     const { bucket, completes } = change;
-    const ofS3 = { ...(bucket && { bucket }), ...(completes && { completes }) };
-    const terms = { expectedVersion, mustStayPrivate, ...ofS3 };
-    async function readHome(): Promise<Home> {
+    const s3Fields = { ...(bucket && { bucket }), ...(completes && { completes }) };
+    const preconditions = { expectedVersion, mustStayPrivate, ...s3Fields };
+    async function readTarget(): Promise<StagingTarget> {
       const { value: record } = await deps.query('names.get', { name }, latestRead(timeoutMs));
       // The edit is checked again in its turn. Here that saves an upload that would be refused.
-      if (!change.idempotencyKey) checkEdit(name, record, terms);
-      return homeOf(deps, name, record);
+      if (!change.idempotencyKey) checkEdit(name, record, preconditions);
+      return stagingTargetOf(deps, name, record);
     }
-    const staging = createStaging(deps, keeper, readHome);
+    const staging = createStaging(deps, stagingStore, readTarget);
     const staged: TreeChange[] = [];
     for (const one of changes) {
       if (one.type !== 'put') {
@@ -159,7 +165,7 @@ export function createEdits(
       const { cid, size } = describe ? staging.wrap(linked, await describe()) : linked;
       staged.push({ ...put, cid: `${cid}`, size, ...(describe && { isObject: true }) });
     }
-    const edit = { ...terms, changes: staged, blocks: staging.blocks };
+    const edit = { ...preconditions, changes: staged, blocks: staging.blocks };
     if (bytesOfEdit(edit) > batchBytesMax)
       throw new AgentError('too-large', 'the paths of this edit are too long; split it');
     return edit;
@@ -182,18 +188,18 @@ export function createEdits(
   ): Promise<EditOutcome> {
     const { name, timeoutMs = timeoutMsDefault, signal = stop } = change;
     const isLegacy = await needsLegacy(name, timeoutMs);
-    const keeper = isLegacy
-      ? keepInPins(deps, signal)
-      : keepOnLeases(deps, machine, { timeoutMs, signal });
+    const stagingStore = isLegacy
+      ? createPinStaging(deps, signal)
+      : createLeaseStaging(deps, machine, { timeoutMs, signal });
     try {
-      const edit = await stage(change, changes, keeper);
+      const edit = await stage(change, changes, stagingStore);
       // The entry of an edit checks for a revocation, except in the way of release 0.4.
       await currentCallerCheck()?.(isLegacy ? (change.timeoutMs ?? logMsMax) : undefined);
-      if (isLegacy) return await outside(legacy.submit, name, edit);
-      const args = { name, edit: signed(caller, change, edit), withinMs: timeoutMs };
+      if (isLegacy) return await outsideRequest(legacy.submit, name, edit);
+      const args = { name, edit: attributed(caller, change, edit), withinMs: timeoutMs };
       return await tracked(machine.request('edit', args));
     } finally {
-      await outside(keeper.end);
+      await outsideRequest(stagingStore.end);
     }
   }
 

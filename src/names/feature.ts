@@ -1,5 +1,5 @@
 /**
- * The operations on names, as the doors receive them, and their rounds. The code of edits and the
+ * The operations on names, as the APIs receive them, and their rounds. The code of edits and the
  * IPNS libraries are loaded by the first operation that needs them.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -39,10 +39,12 @@ export type NameOperations = ReturnType<typeof createNames>['operations'];
 export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: NameOptions) {
   const sources = createIpnsSources(deps, gateways, stop, dht);
   const keys = () => import('./ipns/keys.ts');
-  const outside = AsyncLocalStorage.snapshot();
+  const outsideRequest = AsyncLocalStorage.snapshot();
   let editing: Promise<Edits> | undefined;
   function edits(): Promise<Edits> {
-    editing ??= import('./edits.ts').then((loaded) => loaded.createEdits(deps, stop, outside));
+    editing ??= import('./edits.ts').then((loaded) =>
+      loaded.createEdits(deps, stop, outsideRequest),
+    );
     return editing;
   }
   const records = () => import('./ipns/publish.ts');
@@ -52,7 +54,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     { run: () => releaseOldVersions(deps), everyMs: releaseEveryMs, needsLead: true },
     { run: createTicketExpiry(deps), everyMs: expireEveryMs },
     { run: upkeep.sign, everyMs: signEveryMs },
-    { run: upkeep.hand, everyMs: exchangeEveryMs },
+    { run: upkeep.putToKubo, everyMs: exchangeEveryMs },
     { run: upkeep.follow, everyMs: exchangeEveryMs },
   ];
   const names = {

@@ -37,13 +37,13 @@ export async function checkQuotaOfVersion(
 }
 
 /** Throws `too-large` if the name has no room for the bytes that `growth` gives. */
-export async function checkRoom(
+export async function checkQuotaForGrowth(
   deps: Deps,
   old: NameRecord,
   growth: () => Promise<number> | number,
 ): Promise<void> {
   const { quotaBytes = null } = old.settings;
   if (quotaBytes === null) return;
-  const terms = { name: old.name, old, quotaBytes };
-  await check(deps, terms, async (before) => before + (await growth()));
+  const quota = { name: old.name, old, quotaBytes };
+  await check(deps, quota, async (before) => before + (await growth()));
 }

@@ -19,7 +19,7 @@ import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { NameDeps } from './api.ts';
 import { planVersionRelease } from './changes.ts';
-import { type Held, planFold, versionsInUse } from './edit/runs.ts';
+import { planCompaction, type VersionCopies, versionsInUse } from './edit/runs.ts';
 import { versionsNeeded } from './rules.ts';
 
 /** The longest time that an old version stays for the sake of search. */
@@ -42,7 +42,11 @@ const countByAge = (deps: NameDeps, record: NameRecord): number =>
   unexpiredCount(record, deletionWallMs(deps));
 
 /** The name's own settings ask for this, so the guard against mass removals counts none. */
-async function trim(deps: NameDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
+async function releaseSurplus(
+  deps: NameDeps,
+  record: NameRecord,
+  current: ShownPin | null,
+): Promise<void> {
   const { versions } = record;
   const wanted = Math.min(keptCount(record), countByAge(deps, record));
   const keep = Math.max(wanted, await countForSearch(deps, record));
@@ -58,19 +62,24 @@ async function trim(deps: NameDeps, record: NameRecord, current: ShownPin | null
   });
 }
 
-async function heldOf(deps: NameDeps, { cid, version }: NameVersion): Promise<Held> {
+async function versionCopiesOf(
+  deps: NameDeps,
+  { cid, version }: NameVersion,
+): Promise<VersionCopies> {
   const copies = (await pinNow(deps, cid))?.copies ?? [];
   return { version, copies: copies.filter(({ status }) => status !== null) };
 }
 
 /** Releases the states that edits have passed. They are no versions, so the guard counts none. */
-async function fold(deps: NameDeps, record: NameRecord): Promise<void> {
+async function compact(deps: NameDeps, record: NameRecord): Promise<void> {
   const verifiedUpTo = record.versions[0].version;
-  const inUse = versionsInUse(await Promise.all(record.versions.map((one) => heldOf(deps, one))));
+  const inUse = versionsInUse(
+    await Promise.all(record.versions.map((one) => versionCopiesOf(deps, one))),
+  );
   await changeVersions(deps, record, async (now) => {
     const cids = now.versions.map(({ cid }) => cid);
     const { value: states } = await deps.query('names.indexing', { cids }, localRead);
-    const plan = planFold(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none');
+    const plan = planCompaction(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none');
     const [newest, ...older] = now.versions;
     const left = older.filter(
       ({ version }) => version >= verifiedUpTo || inUse.has(version) || !plan.released.has(version),
@@ -89,14 +98,14 @@ async function fold(deps: NameDeps, record: NameRecord): Promise<void> {
  */
 async function changeVersions(
   deps: NameDeps,
-  { name, versions: [judged] }: NameRecord,
+  { name, versions: [checked] }: NameRecord,
   commandsOf: (record: NameRecord) => Promise<SimpleCommand[]>,
 ): Promise<void> {
   await commit(proposerOf(deps, plainWrite), async () => {
     const { value: record } = await deps.query('names.get', { name }, localRead);
-    const newer = record?.versions.filter(({ version }) => version > judged.version) ?? [];
-    const stands = record !== null && newer.every(({ edit }) => edit !== undefined);
-    return { commands: stands ? await commandsOf(record) : [], result: () => undefined };
+    const newer = record?.versions.filter(({ version }) => version > checked.version) ?? [];
+    const isCheckValid = record !== null && newer.every(({ edit }) => edit !== undefined);
+    return { commands: isCheckValid ? await commandsOf(record) : [], result: () => undefined };
   }).catch((thrown: unknown) => {
     if (asAgentError(thrown).code !== 'overloaded') throw thrown;
   });
@@ -112,7 +121,7 @@ export async function releaseOldVersions(deps: NameDeps): Promise<void> {
     if (!hasTooMany(record) && countByAge(deps, record) === record.versions.length) continue;
     const current = await pinNow(deps, record.versions[0].cid);
     if (!supersedes(current)) continue;
-    if (record.versions.some(({ edit }) => edit !== undefined)) await fold(deps, record);
-    await trim(deps, record, current);
+    if (record.versions.some(({ edit }) => edit !== undefined)) await compact(deps, record);
+    await releaseSurplus(deps, record, current);
   }
 }

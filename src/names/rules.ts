@@ -8,10 +8,10 @@ import { AgentError } from '../base/error.ts';
 import { type Holds, release } from '../catalog/holds.ts';
 import {
   domainsOf,
+  type Fallback,
   type Follow,
+  fallbackOf,
   hasEdits,
-  type Lending,
-  lendingOf,
   type NameRecord,
   type NameSettings,
   type NameVersion,
@@ -65,15 +65,15 @@ export function nameSettingsOf(
   return settings;
 }
 
-export const unlessOver = (lending: Lending | null, wallMs: Ms): Lending | null =>
-  lending !== null && wallMs < lending.untilMs ? lending : null;
+export const unlessExpired = (fallback: Fallback | null, wallMs: Ms): Fallback | null =>
+  fallback !== null && wallMs < fallback.untilMs ? fallback : null;
 
 /** The previous version, while the files that only it has are served. */
-export const lendingVersionOf = (record: NameRecord, wallMs: Ms): CidText | null =>
-  unlessOver(lendingOf(record), wallMs)?.cid ?? null;
+export const fallbackVersionOf = (record: NameRecord, wallMs: Ms): CidText | null =>
+  unlessExpired(fallbackOf(record), wallMs)?.cid ?? null;
 
 /** An address that a change gives to a name. No other name may be found by its `id`. */
-export interface Claim {
+export interface NewAddress {
   readonly id: string;
   readonly host: string;
   readonly as: 'domain' | 'address';
@@ -83,25 +83,25 @@ export interface Claim {
  * Keeps a name's own domain and the subdomains of this node's gateway from standing for two things.
  * Throws `conflict` for an address of the gateway itself.
  */
-export function claimsOfName(
+export function newAddressesOf(
   name: string,
   { before, after }: { readonly before: NameSettings; readonly after: NameSettings },
   gatewayDomain: string | null,
-): Claim[] {
-  const claims: Claim[] = [];
+): NewAddress[] {
+  const addresses: NewAddress[] = [];
   if (after.public && !before.public && gatewayDomain !== null) {
     const host = `${name}.${gatewayDomain}`;
-    claims.push({ id: host, host, as: 'domain' });
+    addresses.push({ id: host, host, as: 'domain' });
   }
   const had = domainsOf(before);
   for (const host of domainsOf(after).filter((one) => !had.includes(one))) {
-    claims.push({ id: host, host, as: 'domain' });
+    addresses.push({ id: host, host, as: 'domain' });
     const sub = subdomainOf(host, gatewayDomain);
-    if (sub?.space === 'name') claims.push({ id: sub.id, host, as: 'address' });
+    if (sub?.space === 'name') addresses.push({ id: sub.id, host, as: 'address' });
     else if (sub !== null || host === gatewayDomain)
       throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
   }
-  return claims;
+  return addresses;
 }
 
 /** The hashes by which a version remembers the request that made it. */
@@ -167,12 +167,12 @@ export function versionsNeeded(
 
 /** The CIDs that the name no longer holds once it has only these of its versions. */
 export function droppedCids({ versions }: NameRecord, kept: readonly NameVersion[]): CidText[] {
-  const staying = new Set(kept.map(({ cid }) => cid));
-  return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !staying.has(cid));
+  const keptCids = new Set(kept.map(({ cid }) => cid));
+  return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !keptCids.has(cid));
 }
 
 /** Leaves the name these of its versions. Without any, it is removed. */
-export function trimCommands(
+export function releaseCommands(
   old: NameRecord,
   versions: readonly NameVersion[],
   { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },

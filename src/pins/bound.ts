@@ -1,4 +1,4 @@
-/** Turns operations that take their dependencies first into the groups that the doors receive. */
+/** Turns operations that take their dependencies first into the groups that the APIs receive. */
 type Bound<Group> = {
   readonly [Name in keyof Group]: Group[Name] extends (
     deps: never,

@@ -1,4 +1,4 @@
-/** The operations on pins, as the doors receive them, and their rounds. */
+/** The operations on pins, as the APIs receive them, and their rounds. */
 import type { Ms } from '../base/brand.ts';
 import { removeOrphanedNames } from './added-names.ts';
 import { addContent } from './adds.ts';

@@ -66,7 +66,7 @@ export async function resolveBelow(deps: Deps, root: string, path: string): Prom
 }
 
 /**
- * Throws `conflict` if the name's current version fails the condition of a put. It lets a door
+ * Throws `conflict` if the name's current version fails the condition of a put. It lets an API
  * refuse an upload before its body. The edit checks the condition again in its turn.
  */
 export async function checkPutCondition(

@@ -1,6 +1,6 @@
 /**
  * What a caller may do to names and shares. Each operation that changes one takes its caller and
- * checks it here, so a door can't forget to. The HTTP server also refuses by route, before it reads
+ * checks it here, so an API can't forget to. The HTTP server also refuses by route, before it reads
  * a body.
  */
 import { beyondName, checkScope, type Rights } from '../node/access/api.ts';

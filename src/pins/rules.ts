@@ -1,6 +1,6 @@
 /**
  * The rules for making, changing and removing a pin, as pure functions from the present rows and a
- * request to a command. Every door's request ends here, whether it names a CID or brings content.
+ * request to a command. Every API's request ends here, whether it names a CID or brings content.
  */
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -95,7 +95,7 @@ function expiryOf(
   throw wrongField('body.expiresAt', expiresAt, takes);
 }
 
-/** Where a door takes a pin's fields from. A refusal names the field with it. */
+/** Where an API takes a pin's fields from. A refusal names the field with it. */
 export type FieldPlace = 'body' | 'query' | 'pin';
 
 /** Checks what needs no row. Throws `bad-request`. */

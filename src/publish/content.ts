@@ -20,7 +20,7 @@ import { createShareFinder, type FindShare, type ShareDeps } from './shares/shar
 
 const indexWaitMs: Ms = 5000;
 /** The roots are listed again this often, so that a walk that has failed is repeated. */
-const listLastsMs: Ms = 10_000;
+const listTtlMs: Ms = 10_000;
 const cacheBytesMax = 32 * 1024 * 1024;
 const cachedBlockBytesMax = 256 * 1024;
 const entryOverheadBytes = 300;
@@ -70,7 +70,7 @@ export function createPublicContent(deps: Deps): PublicContent {
   async function updateIndex(): Promise<void> {
     const { appliedIndex } = deps.freshness();
     const isCurrent = (): boolean =>
-      listed.appliedIndex >= appliedIndex && performance.now() - listed.atMs < listLastsMs;
+      listed.appliedIndex >= appliedIndex && performance.now() - listed.atMs < listTtlMs;
     for (let round = 0; round < 2 && !isCurrent(); round++) {
       listing ??= list().finally(() => {
         listing = null;

@@ -7,7 +7,7 @@ import { refusalReasonOf } from '../names/refusal-reason.ts';
 import { type Caller, checkScope, type Rights } from '../node/access/api.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
-import { conditionFails, noBucket, writeMs } from './rules.ts';
+import { noBucket, preconditionFailed, writeTimeoutMs } from './rules.ts';
 import type { SharedReads } from './shared-reads.ts';
 
 export interface BucketDeps extends SharedReads {
@@ -20,13 +20,13 @@ export interface ObjectName {
   readonly key: string;
 }
 
-function checkReach({ only }: Rights, bucket: string): void {
+function checkBucketAccess({ only }: Rights, bucket: string): void {
   if (only === null || only === bucket) return;
   throw new S3Error('AccessDenied', `this key reaches only the bucket ${only}`);
 }
 
 export function checkWriter(caller: Rights, bucket: string): void {
-  checkReach(caller, bucket);
+  checkBucketAccess(caller, bucket);
   checkScope(caller, 'write');
 }
 
@@ -43,7 +43,7 @@ export const anonymousAt = (bucket: string, action: PublicAction): Anonymous => 
   action,
 });
 
-export const allowsAnybody = (record: NameRecord | null, action: PublicAction): boolean =>
+export const allowsAnonymous = (record: NameRecord | null, action: PublicAction): boolean =>
   record?.settings.public === true &&
   record.settings.bucketPolicy?.actions.includes(action) === true;
 
@@ -64,9 +64,9 @@ export async function bucketOf(
   caller: Rights | Anonymous,
   name: string,
 ): Promise<NameRecord> {
-  checkReach(caller, name);
+  checkBucketAccess(caller, name);
   const record = isName(name) ? await latest(name) : null;
-  if ('action' in caller && !allowsAnybody(record, caller.action)) throw notSigned();
+  if ('action' in caller && !allowsAnonymous(record, caller.action)) throw notSigned();
   if (record === null) throw noBucket(name);
   return record;
 }
@@ -78,7 +78,7 @@ function refusalOfEdit(bucket: string, thrown: unknown): unknown {
   const reason = refusalReasonOf(thrown);
   if (reason === 'name-missing') return noBucket(bucket);
   if (!(thrown instanceof AgentError) || thrown.code !== 'conflict') return thrown;
-  if (reason === 'entry-changed') return conditionFails('another write came first');
+  if (reason === 'entry-changed') return preconditionFailed('another write came first');
   return new S3Error('InvalidRequest', thrown.message);
 }
 
@@ -90,7 +90,7 @@ export async function editBucket(
   changes: readonly FileChange[],
 ): Promise<void> {
   if (!isName(how.name)) throw noBucket(how.name);
-  await edit(caller, { ...how, bucket: 'existing', timeoutMs: writeMs }, changes).catch(
+  await edit(caller, { ...how, bucket: 'existing', timeoutMs: writeTimeoutMs }, changes).catch(
     (thrown: unknown) => {
       throw refusalOfEdit(how.name, thrown);
     },

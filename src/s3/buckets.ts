@@ -17,7 +17,7 @@ import { type BucketDeps, bucketOf, checkWriter } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import * as objects from './objects.ts';
-import { checkBucketName, isYoung, tooManyRemovals, writeMs } from './rules.ts';
+import { checkBucketName, isYoung, tooManyRemovals, writeTimeoutMs } from './rules.ts';
 import { createSharedReads } from './shared-reads.ts';
 import { endUpload } from './upload-cleanup.ts';
 import * as uploads from './uploads.ts';
@@ -40,7 +40,7 @@ async function create({ deps, edit }: BucketDeps, caller: Rights, name: string):
   const exists = new S3Error('BucketAlreadyOwnedByYou', `the bucket ${name} exists already`);
   if ((await deps.query('names.get', { name }, latestRead())).value !== null) throw exists;
   await checkNewName(deps);
-  const how = { name, bucket: 'new', expectedVersion: 0, timeoutMs: writeMs } as const;
+  const how = { name, bucket: 'new', expectedVersion: 0, timeoutMs: writeTimeoutMs } as const;
   // Without an mtime, all new buckets would be one pin, and so begin on the same holders.
   const root = { type: 'mark-folder', path: '', mtime: mtimeOfMs(Date.now()) } as const;
   await edit(caller, how, [root]).catch((thrown: unknown) => {
@@ -115,7 +115,7 @@ async function setPolicy(
     throw new S3Error('AccessDenied', "a key for one bucket can't change what is public");
   checkScope(caller, 'write');
   await bucketOf(context, caller, place.name);
-  await setBucketPolicy(context.deps, { ...place, timeoutMs: writeMs }, policy);
+  await setBucketPolicy(context.deps, { ...place, timeoutMs: writeTimeoutMs }, policy);
 }
 
 export type Buckets = ReturnType<typeof createBuckets>;

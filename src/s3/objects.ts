@@ -10,13 +10,13 @@ import { entryNodeOf, type StoredObject } from '../content/formats/objects/store
 import { loadEntry } from '../content/formats/resolve-path.ts';
 import { type EditContent, smallBytesMax } from '../names/edit-content.ts';
 import type { FileChange } from '../names/edits.ts';
-import { checkRoom } from '../names/quota.ts';
+import { checkQuotaForGrowth } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
 import { blockLoader } from '../pins/references.ts';
 import { type ObjectInfo, type StoredHeaders, tagsHeader } from '../wire/object-info.ts';
 import { type BucketDeps, bucketOf, checkWriter, editBucket, type ObjectName } from './access.ts';
 import type { S3Deps } from './api.ts';
-import { checkNewKey, conditionFails, keyFault, noKey, pathOfKey } from './rules.ts';
+import { checkNewKey, keyFault, noKey, pathOfKey, preconditionFailed } from './rules.ts';
 
 const readsMax = 3;
 /** The keys of one edit, so that it stays within the size of a batch. */
@@ -92,12 +92,12 @@ export async function expectedOf(
   const same = unchanged && { expectedCid: unchanged.node };
   if (ifMatch === undefined && !mustBeNew) return same ?? {};
   const old = (await findObject(context, caller, name))?.object;
-  if (mustBeNew && old !== undefined) throw conditionFails(`${name.key} exists already`);
+  if (mustBeNew && old !== undefined) throw preconditionFailed(`${name.key} exists already`);
   if (ifMatch === undefined) return { expectedCid: null };
   if (old === undefined) throw noKey(name.key);
   if (ifMatch.includes('*')) return same ?? { mustExist: true };
   if (ifMatch.includes(old.etag)) return same ?? { expectedCid: old.node, orEtag: old.etag };
-  throw conditionFails(`${name.key} has the ETag "${old.etag}"`);
+  throw preconditionFailed(`${name.key} has the ETag "${old.etag}"`);
 }
 
 interface Put extends ObjectName {
@@ -138,7 +138,7 @@ export async function putObject(
   checkNewKey(key);
   const expected = await expectedOf(context, caller, { bucket, key }, conditions);
   if (bytes > smallBytesMax)
-    await checkRoom(context.deps, await bucketOf(context, caller, bucket), async () => {
+    await checkQuotaForGrowth(context.deps, await bucketOf(context, caller, bucket), async () => {
       const old = await findObject(context, caller, { bucket, key });
       return bytes - (old?.object.bytes ?? 0);
     });

@@ -14,7 +14,7 @@ export const bodyBytesMax = 5 * 2 ** 30;
 const objectBytesMax = 2 ** 40;
 const partBytesMin = 5 * 2 ** 20;
 /** For the copies and the entry of a write. Clients give up after 60 s, and repeat a refusal. */
-export const writeMs: Ms = 20_000;
+export const writeTimeoutMs: Ms = 20_000;
 export const partsMax = 10_000;
 export const uploadsMax = 1000;
 const youngMs: Ms = 3_600_000;
@@ -31,7 +31,7 @@ export const noUpload = (): S3Error =>
 export const folderWithBytes = (): S3Error =>
   new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
 
-export const conditionFails = (why: string): S3Error => new S3Error('PreconditionFailed', why);
+export const preconditionFailed = (why: string): S3Error => new S3Error('PreconditionFailed', why);
 
 export function checkBucketName(bucket: string): void {
   if (isName(bucket)) return;

@@ -17,9 +17,9 @@ import type { S3Deps } from './api.ts';
 
 /** A confirmation costs as much as five reads. After a shared one, the next waits for more. */
 const gatherMsMax: Ms = 5;
-const keptBytesMax = 4 * 1024 * 1024;
+const cacheBytesMax = 4 * 1024 * 1024;
 const objectBytesMax = 32 * 1024;
-const keptMs: Ms = 10_000;
+const cacheTtlMs: Ms = 10_000;
 const pagesAheadMax = 4;
 
 type ReadDeps = Pick<S3Deps, 'query' | 'freshness' | 'readIndex' | 'reads'>;
@@ -70,19 +70,19 @@ function createLatest(deps: ReadDeps): Pick<SharedReads, 'latest' | 'likelyRoot'
 
 /** Keeps small objects by the CID of their bucket's state, so an entry can't become stale. */
 function createObjectCache(deps: ReadDeps): SharedReads['objectAt'] {
-  const kept = new LRUCache<string, FoundObject>({
-    maxSize: keptBytesMax,
+  const cache = new LRUCache<string, FoundObject>({
+    maxSize: cacheBytesMax,
     maxEntrySize: objectBytesMax,
     sizeCalculation: ({ object, bytes }) =>
       2 * JSON.stringify(object).length + (bytes?.length ?? 0),
-    ttl: keptMs,
+    ttl: cacheTtlMs,
   });
   return async (place) => {
     const id = `${place.root} ${place.wantsBytes} ${place.key}`;
-    const known = kept.get(id);
+    const known = cache.get(id);
     if (known !== undefined) return known;
     const found = await deps.reads.findObject(place);
-    if (found !== null) kept.set(id, found);
+    if (found !== null) cache.set(id, found);
     return found;
   };
 }
@@ -91,7 +91,7 @@ function createObjectCache(deps: ReadDeps): SharedReads['objectAt'] {
 function createPages(deps: ReadDeps): SharedReads['pageOf'] {
   const ahead = new LRUCache<string, Promise<ObjectPage | null>>({
     max: pagesAheadMax,
-    ttl: keptMs,
+    ttl: cacheTtlMs,
     ttlAutopurge: true,
   });
   return async (root, query) => {

@@ -60,7 +60,7 @@ export async function endUpload(deps: S3Deps, place: UploadPlace): Promise<void>
   for (let hasMore = true; hasMore; ) hasMore = await removeRows(deps, place);
 }
 
-export async function endForgottenUploads(deps: S3Deps): Promise<void> {
+export async function endAbandonedUploads(deps: S3Deps): Promise<void> {
   if (!deps.leader().acting) return;
   const beforeMs = Math.max(0, deletionWallMs(deps) - uploadsLastMs);
   for (const place of (await deps.query('uploads.ended', { beforeMs }, localRead)).value) {

@@ -22,8 +22,8 @@ import {
 } from '../catalog/upload-rows.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
 import { joinFiles } from '../content/formats/objects/joined-file.ts';
-import { addOptionsOf, homeOf } from '../names/edit-content.ts';
-import { checkRoom } from '../names/quota.ts';
+import { addOptionsOf, stagingTargetOf } from '../names/edit-content.ts';
+import { checkQuotaForGrowth } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
 import { commit } from '../node/replica/commit.ts';
 import { localRead, plainWrite } from '../pins/api.ts';
@@ -47,7 +47,7 @@ import {
   sizeRunsOf,
   totalBytesOf,
   uploadsMax,
-  writeMs,
+  writeTimeoutMs,
 } from './rules.ts';
 import { endUpload, planUnpins } from './upload-cleanup.ts';
 
@@ -161,19 +161,19 @@ export async function putPart(
   const readOld = async () =>
     partRows.read((await deps.query('index.get', partRows.at(rowId), localRead)).value);
   const growth = async () => bytes - ((await readOld())?.value.bytes ?? 0);
-  await checkRoom(deps, record, growth);
-  const home = await homeOf(deps, name.bucket, record);
+  await checkQuotaForGrowth(deps, record, growth);
+  const target = await stagingTargetOf(deps, name.bucket, record);
   const body = open(upload);
   const path = `part/${name.id}-${randomBytes(8).toString('hex')}`;
   const entries = Readable.from([{ path, content: body.content }]);
-  const options = { ...addOptionsOf(home), bytesTotal: bytes, isFresh: true };
+  const options = { ...addOptionsOf(target), bytesTotal: bytes, isFresh: true };
   const { result: part } = await deps.add(entries, options, async ([root]) => {
-    await checkRoom(deps, (await existingUpload(context, caller, name)).record, growth);
+    await checkQuotaForGrowth(deps, (await existingUpload(context, caller, name)).record, growth);
     const old = await readOld();
     const { cid, blocks } = root;
     const row = { ...body.describe(), number, cid, bytes, storedAtMs: Date.now() };
     const expiresAtMs = upload.begunAtMs + uploadsLastMs + partsMarginMs;
-    const request = { ...home.policy, name: temporaryName, expiresAtMs };
+    const request = { ...target.policy, name: temporaryName, expiresAtMs };
     const put = pinPut(cid, request, { bytes: root.bytes, blocks });
     const commands = [
       replacing(put, record.versions[0].cid),
@@ -183,8 +183,8 @@ export async function putPart(
     ];
     return { commands, result: () => row };
   });
-  const needed = { cid: part.cid, min: home.policy.min ?? deps.copiesDefault.min };
-  await waitForHolders(deps, needed, { bytes, signal, withinMs: writeMs });
+  const needed = { cid: part.cid, min: target.policy.min ?? deps.copiesDefault.min };
+  await waitForHolders(deps, needed, { bytes, signal, withinMs: writeTimeoutMs });
   return part;
 }
 

@@ -9,10 +9,10 @@ export const editsMax = 256;
 
 const logIndex = z.int().min(0);
 
-/** Names the edits that a door has passed to another node in one request. */
+/** Names the edits that a forwarder has passed to another node in one request. */
 export const ticketSchema = z.object({
   id: z.string().min(1).max(200),
-  /** The door's applied index when it made the ticket. */
+  /** The forwarder's applied index when it made the ticket. */
   since: logIndex,
 });
 export type Ticket = z.infer<typeof ticketSchema>;

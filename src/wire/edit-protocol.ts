@@ -1,4 +1,6 @@
-/** The requests between the door of an edit, the editor of its name, and the name's holders. */
+/**
+ * The requests between the forwarder of an edit, the editor of its name, and the name's holders.
+ */
 import { z } from 'zod';
 import { patchSchema } from './block-patch.ts';
 import { editsMax, requestKeySchema, ticketSchema } from './edit-command.ts';
@@ -15,22 +17,26 @@ export const standInsRequest = 'stand-ins';
 const name = z.string().max(64);
 const durationMs = z.number().min(0);
 
-const signedEditSchema = editSchema.extend({
+const attributedEditSchema = editSchema.extend({
   idempotency: requestKeySchema.nullable(),
   /** The id of the API token that the edit came with; null for a node's own token. */
   token: z.string().max(64).nullable(),
 });
-export type SignedEdit = z.infer<typeof signedEditSchema>;
+export type AttributedEdit = z.infer<typeof attributedEditSchema>;
 
-/** A door passes edits to the editor. Each is refused unless it is proposed within its time. */
+/**
+ * A forwarder passes edits to the editor. Each is refused unless it is proposed within its time.
+ */
 export const takeSchema = z.looseObject({
   name,
   ticket: ticketSchema,
-  edits: z.array(z.object({ edit: signedEditSchema, withinMs: durationMs })).max(editsMax),
+  edits: z.array(z.object({ edit: attributedEditSchema, withinMs: durationMs })).max(editsMax),
 });
 export type Take = z.infer<typeof takeSchema>;
 
-/** null: the editor has not made the edit and never will, and the door may pass it on again. */
+/**
+ * null: the editor has not made the edit and never will, and the forwarder may pass it on again.
+ */
 export const takenSchema = z.looseObject({
   outcomes: z.array(outcomeSchema.nullable()).max(editsMax),
 });

@@ -33,8 +33,8 @@ export const authorityPairSchema = z.looseObject({ x: key, d: key });
 export type AuthorityPair = z.infer<typeof authorityPairSchema>;
 
 /** A master proves that it holds this CA's secret key, with a statement signed by it. */
-export const keeperSchema = z.looseObject({ x: key, proof: statement });
-type Keeper = z.infer<typeof keeperSchema>;
+export const keyProofSchema = z.looseObject({ x: key, proof: statement });
+type KeyProof = z.infer<typeof keyProofSchema>;
 
 export const enrolledSchema = z.looseObject({
   certificate: statement,
@@ -59,7 +59,7 @@ export const renewSchema = z.looseObject({
 export type Renew = z.infer<typeof renewSchema>;
 
 export function encodeEnrolment(
-  value: Enrol | Enrolled | Renew | AuthorityPair | Keeper,
+  value: Enrol | Enrolled | Renew | AuthorityPair | KeyProof,
 ): Uint8Array {
   return encodeCbor(value);
 }

@@ -1,4 +1,4 @@
-/** The fields that users give to a pin, with their limits. They are the same at every door. */
+/** The fields that users give to a pin, with their limits. They are the same at every API. */
 import { z } from 'zod';
 import { ruleSchema } from './pin-rule.ts';
 import { isPackPin, prefixOf } from './reserved-keys.ts';

@@ -38,8 +38,8 @@ export async function createS3Clients({
   cluster,
   prng,
 }: ClientDeps): Promise<Omit<FileClients, 'lies'>> {
-  const doors = cluster.nodes.filter(({ name }) => /^(master|worker)/.test(name));
-  const first = doors[0] as ChaosNode;
+  const endpoints = cluster.nodes.filter(({ name }) => /^(master|worker)/.test(name));
+  const first = endpoints[0] as ChaosNode;
   const body = { scope: 'write', s3: true };
   const key = (await insist(cluster, first, 'POST /v1/api-tokens', { body }))
     .json as unknown as S3Key;
@@ -76,7 +76,7 @@ export async function createS3Clients({
   }
 
   function send(edit: Extract<FileEdit, { path: string }>): Promise<S3Answer> {
-    const target = targetOf(prng.pick(doors));
+    const target = targetOf(prng.pick(endpoints));
     const path = `${bucket}/${edit.path}`;
     if (!('value' in edit)) return sendS3(target, `DELETE ${path}`, { deadlineMs });
     const headers: Record<string, string> = {};
@@ -101,7 +101,7 @@ export async function createS3Clients({
       if (groups.every(({ unknown }) => unknown >= unknownMax))
         groups.push({ name: `objects-${groups.length + 1}`, unknown: 0 });
       const group = groups.at(-1) as (typeof groups)[number];
-      const edit = choose(group.name, (await read(name, group.name, prng.pick(doors))) ?? {});
+      const edit = choose(group.name, (await read(name, group.name, prng.pick(endpoints))) ?? {});
       const startMs = machineMs();
       const answer = await send(edit);
       const outcome = /ECONNREFUSED/.test(answer.text) ? 'refused' : outcomeOf(answer);
@@ -142,6 +142,6 @@ export async function createS3Clients({
       running = false;
       await Promise.all(lanes);
     },
-    readBack: async () => void (await Promise.all(doors.map(readAllOn))),
+    readBack: async () => void (await Promise.all(endpoints.map(readAllOn))),
   };
 }

@@ -263,7 +263,7 @@ test('a machine that joins after a retirement is certified by the newest and bel
   expect(joined, joined.err).toMatchObject({ exit: 0 });
   cluster.start('leecher-1');
   await followed('leecher-1', ...all, 'leecher-1');
-  // What it was told at the door goes without the first key; the log brings that, and what came
+  // What it was told on joining goes without the first key; the log brings that, and what came
   // to nothing there.
   const read = await until(
     'leecher-1 has read the log as master-1 has',

@@ -2,7 +2,7 @@
 import { globSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { claimRepository } from '../../src/backup/repository.ts';
+import { openOrInitRepository } from '../../src/backup/repository.ts';
 import { openTarget } from '../../src/backup/targets/open-target.ts';
 import type { Name, Status } from '../../src/client/index.ts';
 import { bytesOf } from '../conformance/content.ts';
@@ -52,7 +52,7 @@ beforeAll(async () => {
   await startAlone(node);
   const clusterId = String((await getJson<Status>(`${url}/status`))?.cluster.id);
   // A cheap key saves each command half a second.
-  await claimRepository(await openTarget(target, {}), {
+  await openOrInitRepository(await openTarget(target, {}), {
     passphrase: Buffer.from(passphrase),
     clusterId,
     workFactor: 2,

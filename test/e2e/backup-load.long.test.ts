@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeSnapshot } from '../../src/backup/make-snapshot.ts';
-import { claimRepository } from '../../src/backup/repository.ts';
+import { openOrInitRepository } from '../../src/backup/repository.ts';
 import { openTarget } from '../../src/backup/targets/open-target.ts';
 import { withWorkspace } from '../../src/backup/workspace.ts';
 import { withClusterSource } from '../../src/cli/backup/cluster-source.ts';
@@ -48,7 +48,7 @@ test('a snapshot has what is replaced or removed, and collected, before its bloc
   await putFile('notes', 'b', bytesOf(5, 1000));
   const key = Buffer.from(passphrase);
   const owner = { passphrase: key, clusterId: (await client.getStatus()).cluster.id };
-  const repository = await claimRepository(await openTarget(newFolder(), {}), owner);
+  const repository = await openOrInitRepository(await openTarget(newFolder(), {}), owner);
   const stored = async (): Promise<number> => {
     await client.collectGarbage();
     return (await client.getStatus()).replication?.bytesStored ?? Infinity;

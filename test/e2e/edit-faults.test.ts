@@ -44,18 +44,18 @@ async function whileFrozen<T>(node: NodeName, act: () => Promise<T>): Promise<T>
   }
 }
 
-/** One client for each door writes new files, each with its own name as its text. */
-function writeFiles(name: string, doors: readonly NodeName[], timeoutMs: number) {
+/** One client for each endpoint writes new files, each with its own name as its text. */
+function writeFiles(name: string, endpoints: readonly NodeName[], timeoutMs: number) {
   const answers = new Map<string, Answer>();
   let isOver = false;
-  async function write(door: NodeName): Promise<void> {
+  async function write(endpoint: NodeName): Promise<void> {
     while (!isOver) {
       const file = randomUUID();
       const request = `PUT ${fileAt(`${name}/${file}`)}?timeoutMs=${timeoutMs}`;
-      answers.set(file, await ask(door, request, { body: file }));
+      answers.set(file, await ask(endpoint, request, { body: file }));
     }
   }
-  const writing = Promise.all(doors.map(write));
+  const writing = Promise.all(endpoints.map(write));
   async function stop(): Promise<ReadonlyMap<string, Answer>> {
     isOver = true;
     await writing;
@@ -122,18 +122,18 @@ describe('an edit takes effect once or never', () => {
   test.for(nodes)('what %s took before it froze does not replace a newer write', async (node) => {
     const name = `frozen-${node}`;
     await make(name, { name }, 'min=2&max=3', 3);
-    const door = other(node);
-    await control.lead(door);
-    const writers = writeFiles(name, [door, door, door, door], 10_000);
+    const endpoint = other(node);
+    await control.lead(endpoint);
+    const writers = writeFiles(name, [endpoint, endpoint, endpoint, endpoint], 10_000);
     await writers.goOn();
     const files = await whileFrozen(node, async () => {
       // The last edits were under way when the node froze.
       const last = [...(await writers.stop())].slice(-8);
       for (const [file, { ok, json, text }] of last) {
         expect.soft(json.code, text).not.toBe('outcome-unknown');
-        expect.soft(await read(door, `@${name}/${file}`)).toBe(ok ? file : null);
+        expect.soft(await read(endpoint, `@${name}/${file}`)).toBe(ok ? file : null);
       }
-      await Promise.all(last.map(([file]) => put(door, `${name}/${file}`, 'new')));
+      await Promise.all(last.map(([file]) => put(endpoint, `${name}/${file}`, 'new')));
       return last.map(([file]) => file);
     });
     await flush(name);
@@ -183,7 +183,7 @@ describe('an edit takes effect once or never', () => {
   });
 
   test('a repeat through a node that has yet to replay its log is not made again', async () => {
-    const door = other(first);
+    const endpoint = other(first);
     const write = (node: NodeName, timeoutMs: number) =>
       ask(node, `PUT ${fileAt('replayed/file')}?timeoutMs=${timeoutMs}`, {
         body: 'old',
@@ -191,25 +191,25 @@ describe('an edit takes effect once or never', () => {
       });
     const { cid } = (await write(first, 60_000)).json;
     await put(first, 'replayed/file', 'new');
-    await cluster.signal(door, 'SIGKILL');
-    rmSync(join(cluster.node(door).data, 'catalog'), { recursive: true });
+    await cluster.signal(endpoint, 'SIGKILL');
+    rmSync(join(cluster.node(endpoint).data, 'catalog'), { recursive: true });
     // Without a leader the node does not know which of its entries are committed.
-    for (const node of except(door)) await cluster.signal(node, 'SIGSTOP');
+    for (const node of except(endpoint)) await cluster.signal(node, 'SIGSTOP');
     let repeating: Promise<Answer>;
     try {
-      cluster.start(door);
-      await eventually('it answers', async () => ((await cluster.status(door)) ? null : 'no'));
-      repeating = write(door, 60_000);
+      cluster.start(endpoint);
+      await eventually('it answers', async () => ((await cluster.status(endpoint)) ? null : 'no'));
+      repeating = write(endpoint, 60_000);
       // The repeat has arrived once a later request has timed out.
-      await ask(door, 'GET /v1/names?consistency=linearizable&timeoutMs=300');
+      await ask(endpoint, 'GET /v1/names?consistency=linearizable&timeoutMs=300');
     } finally {
-      for (const node of except(door)) await cluster.signal(node, 'SIGCONT');
+      for (const node of except(endpoint)) await cluster.signal(node, 'SIGCONT');
     }
     await repeating;
     await control.startAll();
     await flush('replayed');
     expect(await read(first, '@replayed/file')).toBe('new');
-    expect((await write(door, 60_000)).json.cid).toBe(present(cid, 'the first answer'));
+    expect((await write(endpoint, 60_000)).json.cid).toBe(present(cid, 'the first answer'));
   });
 });
 
@@ -273,13 +273,13 @@ test('a put of the intact file repairs its only, damaged copy', async () => {
 test('a sync through a node without the name brings none of its blocks there', async () => {
   const texts = { kept: 'a file that stays', changed: 'before' };
   const holders = holdersOf(await make('elsewhere', texts, 'min=2&max=2', 2));
-  const door = present(except(...holders)[0], 'a node without the name');
-  await control.catchUp(door);
-  const { json, text } = await sync(door, 'elsewhere', { ...texts, changed: 'after' });
+  const endpoint = present(except(...holders)[0], 'a node without the name');
+  await control.catchUp(endpoint);
+  const { json, text } = await sync(endpoint, 'elsewhere', { ...texts, changed: 'after' });
   const cid = present(json.cid, text);
   await copied(cid, 2);
   expect(holdersOf(cid)).toEqual(holders);
-  expect(storeOf(door).has(await rawCid(texts.kept))).toBe(false);
+  expect(storeOf(endpoint).has(await rawCid(texts.kept))).toBe(false);
 });
 
 test('edits leave no tombstones, and no events that push out the others', async () => {

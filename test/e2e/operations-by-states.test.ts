@@ -22,7 +22,7 @@ afterAll(cluster.stop);
 
 /** One operation in one state through one node. It has a name and a text of its own. */
 interface Cell {
-  readonly door: NodeName;
+  readonly endpoint: NodeName;
   readonly name: string;
   readonly text: string;
   /** The CID of `text` as a file. */
@@ -65,17 +65,22 @@ async function isPinned({ cid, text }: Cell, node: NodeName): Promise<boolean> {
 
 /** Gives the cell's name a version with its text at `path`, and waits for all copies. */
 async function makeVersion(cell: Cell, path: string, text = cell.text): Promise<void> {
-  const made = await sync(cell.door, cell.name, { [path]: text, own: cell.name }, copiesOf(cell));
+  const made = await sync(
+    cell.endpoint,
+    cell.name,
+    { [path]: text, own: cell.name },
+    copiesOf(cell),
+  );
   await copied(present(made.json.cid, made.text), nodes.length);
 }
 
 const makeName = (cell: Cell): Promise<void> => makeVersion(cell, 'old', `old ${cell.text}`);
 const add = (cell: Cell, query: string): Promise<Answer> =>
-  ask(cell.door, `POST /v1/content?name=${cell.name}&${copiesOf(cell)}&${query}`, {
+  ask(cell.endpoint, `POST /v1/content?name=${cell.name}&${copiesOf(cell)}&${query}`, {
     body: cell.text,
   });
 const put = (cell: Cell, body: string): Promise<Answer> =>
-  ask(cell.door, `PUT /v1/names/${cell.name}/files/new?${limitOf(cell)}`, { body });
+  ask(cell.endpoint, `PUT /v1/names/${cell.name}/files/new?${limitOf(cell)}`, { body });
 /** More than one block, which an edit can't carry along. */
 const largeText = ({ text }: Cell): string => text.padEnd(1_100_000, text);
 
@@ -83,11 +88,14 @@ const largeText = ({ text }: Cell): string => text.padEnd(1_100_000, text);
 const s3LimitMs = 20_000;
 
 async function makeBucket(cell: Cell): Promise<void> {
-  cell.key = await control.createKey(cell.door, { only: cell.name });
+  cell.key = await control.createKey(cell.endpoint, { only: cell.name });
   await makeName(cell);
 }
 
-const s3Of = ({ door, key }: Cell) => ({ url: control.s3Url(door), key: present(key, 'a key') });
+const s3Of = ({ endpoint, key }: Cell) => ({
+  url: control.s3Url(endpoint),
+  key: present(key, 'a key'),
+});
 
 const operations: Record<string, Operation> = {
   add: {
@@ -107,18 +115,19 @@ const operations: Record<string, Operation> = {
   pin: {
     prepare: (cell) => makeVersion(cell, 'file'),
     run: (cell) =>
-      ask(cell.door, `PUT /v1/pins/${cell.cid}?${limitOf(cell)}`, { body: { min: cell.min } }),
+      ask(cell.endpoint, `PUT /v1/pins/${cell.cid}?${limitOf(cell)}`, { body: { min: cell.min } }),
     isDone: isPinned,
     stores: ({ cid }) => cid,
   },
   unpin: {
     prepare: (cell) => add(cell, 'wait=true').then(() => copied(cell.cid, nodes.length)),
-    run: (cell) => ask(cell.door, `DELETE /v1/pins/${cell.cid}?confirmMany=true&${limitOf(cell)}`),
+    run: (cell) =>
+      ask(cell.endpoint, `DELETE /v1/pins/${cell.cid}?confirmMany=true&${limitOf(cell)}`),
     isDone: async (cell, node) => !(await isPinned(cell, node)),
   },
   sync: {
     prepare: makeName,
-    run: (cell) => sync(cell.door, cell.name, { new: cell.text }, limitOf(cell)),
+    run: (cell) => sync(cell.endpoint, cell.name, { new: cell.text }, limitOf(cell)),
     isDone: hasFile('new'),
     stores: nameRoot,
   },
@@ -138,21 +147,21 @@ const operations: Record<string, Operation> = {
   },
   rm: {
     prepare: (cell) => makeVersion(cell, 'file'),
-    run: (cell) => ask(cell.door, `DELETE /v1/names/${cell.name}/files/file?${limitOf(cell)}`),
+    run: (cell) => ask(cell.endpoint, `DELETE /v1/names/${cell.name}/files/file?${limitOf(cell)}`),
     isDone: async ({ name }, node) => (await read(node, `@${name}/file`)) === null,
     stores: nameRoot,
     awaitsCopies: true,
   },
   rollback: {
     prepare: (cell) => makeVersion(cell, 'file').then(() => makeName(cell)),
-    run: (cell) => ask(cell.door, `POST /v1/names/${cell.name}/rollback?${limitOf(cell)}`),
+    run: (cell) => ask(cell.endpoint, `POST /v1/names/${cell.name}/rollback?${limitOf(cell)}`),
     isDone: hasFile('file'),
     stores: nameRoot,
   },
   share: {
     prepare: (cell) => makeVersion(cell, 'file'),
     run: (cell) =>
-      ask(cell.door, `POST /v1/shares?${limitOf(cell)}`, {
+      ask(cell.endpoint, `POST /v1/shares?${limitOf(cell)}`, {
         body: { path: `@${cell.name}/file`, ttlSeconds: 3600 },
       }),
     isDone: async ({ cid, text, answer }, node) => {
@@ -165,13 +174,13 @@ const operations: Record<string, Operation> = {
   'files write': {
     prepare: async (cell) => {
       const body = { scope: 'write', only: cell.name };
-      cell.token = `${(await must(cell.door, 'POST /v1/api-tokens', { body })).json.token}`;
+      cell.token = `${(await must(cell.endpoint, 'POST /v1/api-tokens', { body })).json.token}`;
       await makeName(cell);
     },
-    run: ({ door, text, timeoutMs, token = '' }) => {
+    run: ({ endpoint, text, timeoutMs, token = '' }) => {
       const body = new FormData();
       body.set('file', new Blob([text]));
-      return ask(door, `POST /api/v0/files/write?arg=/new&create=true&timeout=${timeoutMs}ms`, {
+      return ask(endpoint, `POST /api/v0/files/write?arg=/new&create=true&timeout=${timeoutMs}ms`, {
         port: 'kubo',
         token,
         body,
@@ -211,7 +220,7 @@ const operations: Record<string, Operation> = {
 interface State {
   readonly title: string;
   /** The nodes that answer. */
-  readonly doors: readonly NodeName[];
+  readonly endpoints: readonly NodeName[];
   /** What is missing. With `holders`, all content asks for a copy on every node. */
   readonly lacks?: 'quorum' | 'holders';
   /** The operations begin as soon as this resolves, so nobody has noticed the fault yet. */
@@ -224,21 +233,21 @@ const signal = (which: NodeJS.Signals, ...to: NodeName[]) =>
   Promise.all(to.map((node) => cluster.signal(node, which)));
 
 const faults = {
-  killed: (node) => ({ doors: except(node), enter: () => signal('SIGKILL', node) }),
+  killed: (node) => ({ endpoints: except(node), enter: () => signal('SIGKILL', node) }),
   stopping: (node) => {
     let stopped: Promise<unknown> = Promise.resolve();
     const enter = async (): Promise<void> => {
       stopped = signal('SIGTERM', node);
     };
-    return { doors: except(node), enter, leave: () => stopped };
+    return { endpoints: except(node), enter, leave: () => stopped };
   },
   frozen: (node) => ({
-    doors: except(node),
+    endpoints: except(node),
     enter: () => signal('SIGSTOP', node),
     leave: () => signal('SIGCONT', node),
   }),
   full: (node) => ({
-    doors: nodes,
+    endpoints: nodes,
     enter: () => control.setFull(node, true),
     leave: () => control.setFull(node, false),
   }),
@@ -256,7 +265,7 @@ const sampledVictims: Record<string, NodeName> = {
 const states: State[] = [
   {
     title: 'the cluster is paused',
-    doors: nodes,
+    endpoints: nodes,
     enter: () => must('master-1', 'PUT /v1/pause'),
     leave: () => must('master-1', 'DELETE /v1/pause'),
   },
@@ -268,7 +277,7 @@ const states: State[] = [
   ),
   {
     title: 'a majority has restarted, and master-2 stays away',
-    doors: except('master-2'),
+    endpoints: except('master-2'),
     enter: async () => {
       await signal('SIGKILL', ...nodes);
       for (const node of except('master-2')) cluster.start(node);
@@ -280,7 +289,7 @@ const states: State[] = [
   {
     title: 'the quorum is lost',
     lacks: 'quorum',
-    doors: ['master-1'],
+    endpoints: ['master-1'],
     enter: () => signal('SIGKILL', ...except('master-1')),
   },
 ];
@@ -307,12 +316,12 @@ function refusalOf({ lacks }: State, operation: Operation): keyof typeof causes 
   return lacks !== undefined && needs[lacks] ? lacks : null;
 }
 
-async function prepare(state: State, row: string, door: NodeName): Promise<Case> {
+async function prepare(state: State, row: string, endpoint: NodeName): Promise<Case> {
   const operation = present(operations[row], 'an operation');
-  const title = `${row} through ${door} while ${state.title}`;
+  const title = `${row} through ${endpoint} while ${state.title}`;
   const cell: Cell = {
-    door,
-    name: `${states.indexOf(state)}-${row.replaceAll(' ', '-')}-${door}`,
+    endpoint,
+    name: `${states.indexOf(state)}-${row.replaceAll(' ', '-')}-${endpoint}`,
     text: title,
     cid: await cidOfFile(Buffer.from(title)),
     min: state.lacks === 'holders' ? nodes.length : 2,
@@ -343,7 +352,7 @@ async function run(state: State, one: Case): Promise<void> {
 
 async function checkCopiesAtAnswer({ title, operation, cell }: Case): Promise<void> {
   if (!cell.answer?.ok || !operation.awaitsCopies || !operation.stores) return;
-  const holders = holdersOf(await operation.stores(cell, cell.door));
+  const holders = holdersOf(await operation.stores(cell, cell.endpoint));
   expect.soft(holders.length, `${title}: the copies`).toBeGreaterThanOrEqual(cell.min);
 }
 
@@ -355,23 +364,23 @@ async function checkEffect({ title, operation, cell, isDone }: Case, node: NodeN
 
 async function checkCopiesAtRest({ title, operation, cell, isDone }: Case): Promise<void> {
   if (!isDone || !operation.stores) return;
-  const cid = await operation.stores(cell, cell.door);
+  const cid = await operation.stores(cell, cell.endpoint);
   await eventually(`${title}: the content gets its copies`, () => {
     const holders = holdersOf(cid);
     return holders.length >= cell.min ? null : holders;
   });
 }
 
-function doorsOf(state: State, rowAt: number): NodeName[] {
-  const sampledAt = (states.indexOf(state) + rowAt) % state.doors.length;
-  return sampleOf(state.doors, (_, at) => at === sampledAt);
+function endpointsOf(state: State, rowAt: number): NodeName[] {
+  const sampledAt = (states.indexOf(state) + rowAt) % state.endpoints.length;
+  return sampleOf(state.endpoints, (_, at) => at === sampledAt);
 }
 
 test.for(states.map((state) => [state.title, state] as const))('%s', async ([, state]) => {
   await control.lead('master-1');
   const own = await Promise.all(
     Object.keys(operations).flatMap((row, at) =>
-      doorsOf(state, at).map((door) => prepare(state, row, door)),
+      endpointsOf(state, at).map((endpoint) => prepare(state, row, endpoint)),
     ),
   );
   cases.push(...own);
@@ -381,7 +390,9 @@ test.for(states.map((state) => [state.title, state] as const))('%s', async ([, s
     await Promise.all(own.map((one) => run(state, one)));
     await Promise.all(own.map(checkCopiesAtAnswer));
     if (state.lacks !== 'quorum')
-      await Promise.all(own.flatMap((one) => state.doors.map((node) => checkEffect(one, node))));
+      await Promise.all(
+        own.flatMap((one) => state.endpoints.map((node) => checkEffect(one, node))),
+      );
   } finally {
     await state.leave?.();
     await control.startAll();

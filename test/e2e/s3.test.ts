@@ -51,13 +51,13 @@ afterAll(cluster.stop);
 
 test('a write has its copies at its answer, and every node reads it at once', async () => {
   await put('worker-1', '/shared');
-  for (const door of nodes) {
-    await put(door, '/shared/file', { body: door });
+  for (const endpoint of nodes) {
+    await put(endpoint, '/shared/file', { body: endpoint });
     const texts = await Promise.all(
       nodes.map(async (node) => (await s3(node, 'GET /shared/file')).text),
     );
-    expect(texts).toEqual([door, door, door]);
-    expect(holdersOf(await rootOf(door, 'shared')).length).toBeGreaterThanOrEqual(2);
+    expect(texts).toEqual([endpoint, endpoint, endpoint]);
+    expect(holdersOf(await rootOf(endpoint, 'shared')).length).toBeGreaterThanOrEqual(2);
   }
 });
 

@@ -14,12 +14,12 @@ import { type S3Key, sendS3 } from './s3-requests.ts';
 import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
 /** All requests go to the node that has no copy. */
-const [door, holder] = ['master-1', 'worker-1'];
+const [endpoint, holder] = ['master-1', 'worker-1'];
 const [port] = await freePorts(1);
 const cluster = await createCluster({
-  names: [door, holder],
+  names: [endpoint, holder],
   configOf: (node) => ({
-    ...(node === door && { s3: { port } }),
+    ...(node === endpoint && { s3: { port } }),
     content: { storeBytesMax: 10e6 },
     index: { enabled: false },
   }),
@@ -27,7 +27,7 @@ const cluster = await createCluster({
 let key: S3Key;
 
 const ask = (request: string, sending?: Sending) =>
-  send({ url: cluster.node(door).url, token: cluster.token(door) }, request, sending);
+  send({ url: cluster.node(endpoint).url, token: cluster.token(endpoint) }, request, sending);
 
 const put = (path: string, body: Buffer | string = '', signer = key) =>
   sendS3({ url: `http://127.0.0.1:${port}`, key: signer }, `PUT ${path}`, { body });
@@ -37,7 +37,7 @@ const createKey = async (fields = {}): Promise<S3Key> =>
     .json as never;
 
 async function command(line: string, exit = 0): Promise<string> {
-  const words = [...line.split(' '), '--data', cluster.node(door).data];
+  const words = [...line.split(' '), '--data', cluster.node(endpoint).data];
   const ended = await runCommand(cluster.program, words);
   expect(ended.exit, ended.err).toBe(exit);
   return ended.out;

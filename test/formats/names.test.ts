@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { namesFind } from '../../src/catalog/names.ts';
 import { readNameKey } from '../../src/content/ipns/records.ts';
-import { lendingVersionOf, versionMadeBy } from '../../src/names/rules.ts';
+import { fallbackVersionOf, versionMadeBy } from '../../src/names/rules.ts';
 import type { Command } from '../../src/wire/command.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
 import { useNodes } from '../unit/names/cluster.ts';
@@ -51,13 +51,13 @@ test.each(recordings)('%s opens completely', async (recording) => {
 test.each([
   ['names-1', { domains: ['example.org'], listing: true, previousFilesMs: 0 }, null],
   ['names-2', { domains: ['example.org', 'www.example.org'], listing: false }, recordedCids.first],
-])("%s has its site's settings", async (recording, settings, lending) => {
+])("%s has its site's settings", async (recording, settings, fallback) => {
   const { commands } = readJson(join(folder, recording, 'names.json')) as { commands: Command[] };
   const { bench, call } = nodeOf();
   for (const command of commands) bench.run(command);
   expect((await call('GET', '/v1/names/site')).body).toMatchObject(settings);
   const found = present(namesFind(bench.db, { id: settings.domains.at(-1) ?? '' }), 'the name');
-  expect(lendingVersionOf(found, found.versions[0].atMs)).toBe(lending);
+  expect(fallbackVersionOf(found, found.versions[0].atMs)).toBe(fallback);
 });
 
 test('names-3 knows the request and the idempotency key of a move', () => {

@@ -53,11 +53,11 @@ const inTurn = (of: readonly string[], turn: number): string =>
   present(of[turn % of.length], 'a node');
 
 /** A bucket is written every 4, 8 or 12 minutes. */
-async function writeRound(doors: readonly string[]): Promise<void> {
+async function writeRound(endpoints: readonly string[]): Promise<void> {
   rounds += 1;
   const written = evenings.length === 0 ? all : buckets;
   const due = written.filter((_, at) => (rounds + Math.floor(at / 3)) % (1 + (at % 3)) === 0);
-  await Promise.all(due.map((bucket, at) => bucket.change(inTurn(doors, rounds + at))));
+  await Promise.all(due.map((bucket, at) => bucket.change(inTurn(endpoints, rounds + at))));
 }
 
 async function incidentsOn(asked: readonly string[]): Promise<Status['incidents']> {

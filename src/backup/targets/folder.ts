@@ -22,7 +22,7 @@ import type { Target, TargetFile, Throttle } from './api.ts';
 const readBytes = 1024 * 1024;
 
 /** What a killed run may leave behind. */
-export const isDraft = (path: string): boolean => /\.[0-9a-f]{16}\.part$/.test(path);
+export const isTempFile = (path: string): boolean => /\.[0-9a-f]{16}\.part$/.test(path);
 
 /** Folders that a file system or a NAS keeps for itself, and that a user often can't read. */
 const systemFolders = [
@@ -94,7 +94,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
   }
 
   /** A nightly job may run as another user, who must still be able to use what root adds. */
-  async function handOver(path: string): Promise<void> {
+  async function chownToTargetOwner(path: string): Promise<void> {
     const { uid, gid } = statSync(root);
     if (process.geteuid?.() !== 0 || uid === 0) return;
     // Some file systems have no owners, and an NFS server may refuse root.
@@ -111,7 +111,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
         `the target ${root}: ${dirname(root)} is not there; mount its disk, or create it`,
       );
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    await handOver(folder);
+    await chownToTargetOwner(folder);
     await syncFolder(dirname(folder));
   }
 
@@ -142,15 +142,15 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
     },
     async put(path, open) {
       const file = join(root, path);
-      const draft = `${file}.${randomBytes(8).toString('hex')}.part`;
+      const tempFile = `${file}.${randomBytes(8).toString('hex')}.part`;
       try {
         await makeFolder(dirname(file));
-        await writeFile(draft, throttle(open()), { mode: 0o600, flag: 'wx', flush: true });
-        await handOver(draft);
-        await rename(draft, file);
+        await writeFile(tempFile, throttle(open()), { mode: 0o600, flag: 'wx', flush: true });
+        await chownToTargetOwner(tempFile);
+        await rename(tempFile, file);
         await syncFolder(dirname(file));
       } catch (cause) {
-        await Promise.allSettled([rm(draft, { force: true })]);
+        await Promise.allSettled([rm(tempFile, { force: true })]);
         throw failure(cause, `${path} can't be written`);
       }
     },

@@ -2,7 +2,7 @@
 import { AgentError, type ErrorCode } from '../../base/error.ts';
 
 /** The server itself has answered, and the same request may succeed later. */
-export class PassingError extends AgentError {
+export class TransientError extends AgentError {
   constructor(message: string) {
     super('unavailable', message);
   }
@@ -43,7 +43,7 @@ export const refusalOf = (status: number, xml: string): Refusal => ({
 export const wantsBucketInHost = ({ code, message }: Refusal): boolean =>
   /(SecondLevel|PathStyle)DomainForbidden|virtual[- ](host|style)/i.test(`${code} ${message}`);
 
-const passingCodes = [
+const transientCodes = [
   'BadDigest',
   'ConditionalRequestConflict',
   'IncompleteBody',
@@ -60,7 +60,7 @@ function codeOf({ status, code, message }: Refusal): ErrorCode {
   // 200 is an error that arose after the headers were sent.
   if (status >= 500 || [200, 408, 499].includes(status)) return 'unavailable';
   // Backblaze reports an upload that broke off as `InvalidRequest`.
-  if (passingCodes.includes(code) || /body was too small/i.test(message)) return 'unavailable';
+  if (transientCodes.includes(code) || /body was too small/i.test(message)) return 'unavailable';
   return status === 401 || status === 403 ? 'forbidden' : 'bad-request';
 }
 
@@ -78,6 +78,6 @@ export function errorOf(refusal: Refusal, target: string): AgentError {
   const answer = [status, code, message && `(${message})`].filter(Boolean).join(' ');
   const text = `the target ${target} answers ${answer}`;
   const failure = codeOf(refusal);
-  if (failure === 'unavailable') return new PassingError(text);
+  if (failure === 'unavailable') return new TransientError(text);
   return new AgentError(failure, text + adviceOn(refusal, failure));
 }

@@ -10,7 +10,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { createHttpClient, type HttpRequest, type HttpResponse } from '../../system/http-client.ts';
 import { ArchivedError } from './api.ts';
-import { errorOf, PassingError, refusalOf, wantsBucketInHost } from './s3-answers.ts';
+import { errorOf, refusalOf, TransientError, wantsBucketInHost } from './s3-answers.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
@@ -171,7 +171,7 @@ export function createS3Requests(bucket: string, env: Env, shown: string): S3Req
     const error = errorOf(refusal, `${shown} at ${base.origin}`);
     if (inHost === null || base === inHost || !wantsBucketInHost(refusal)) throw error;
     current = inHost;
-    throw new PassingError(error.message);
+    throw new TransientError(error.message);
   }
 
   return {

@@ -8,7 +8,7 @@ import type { Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { withRetries } from '../retry.ts';
 import { ArchivedError, type Removal, type Target, type TargetFile, type Throttle } from './api.ts';
-import { errorOf, PassingError, refusalOf, xmlText } from './s3-answers.ts';
+import { errorOf, refusalOf, TransientError, xmlText } from './s3-answers.ts';
 import { createS3Requests, type Env, type S3Request } from './s3-requests.ts';
 
 /** Until the server has answered, if only with a 503, its address may be wrong. */
@@ -17,7 +17,7 @@ const unansweredTriesMax = 3;
 /** Amazon's, Alibaba's and Tencent's. `GLACIER_IR` is read like any other class. */
 const archiveClass = /^(GLACIER|(DEEP_?)?(COLD)?ARCHIVE)$/i;
 
-function placeOf(url: string): { readonly bucket: string; readonly prefix: string } {
+function parseS3Url(url: string): { readonly bucket: string; readonly prefix: string } {
   const [bucket = '', ...names] = url.slice('s3://'.length).split('/');
   const isPlain = names.every((name) => name !== '.' && name !== '..');
   // Wider than Amazon's rule: Backblaze allows capitals, and Google underscores and longer names.
@@ -39,7 +39,7 @@ export function createS3Target(
   throttle: Throttle,
   pause: (ms: Ms) => Promise<unknown> = wait,
 ): Target {
-  const { bucket, prefix } = placeOf(url);
+  const { bucket, prefix } = parseS3Url(url);
   const shown = `s3://${bucket}/${prefix}`.slice(0, -1);
   const requests = createS3Requests(bucket, env, shown);
   let hasAnswered = false;
@@ -48,7 +48,7 @@ export function createS3Target(
   function shouldRetry(cause: unknown, failures: number): boolean {
     if (isClosed || cause instanceof ArchivedError) return false;
     if (cause instanceof AgentError && cause.code !== 'unavailable') return false;
-    if (cause instanceof PassingError) hasAnswered = true;
+    if (cause instanceof TransientError) hasAnswered = true;
     return hasAnswered || failures < unansweredTriesMax;
   }
 
@@ -69,7 +69,7 @@ export function createS3Target(
     }
   }
 
-  async function repeating<T extends object>(work: () => Promise<T>): Promise<T> {
+  async function retrying<T extends object>(work: () => Promise<T>): Promise<T> {
     const [result] = await Array.fromAsync(resuming(() => [work()]));
     return present(result, 'the result of a request');
   }
@@ -139,7 +139,7 @@ export function createS3Target(
 
   async function remove(path: string): Promise<Removal> {
     try {
-      const headers = await repeating(() => change({ method: 'DELETE', key: prefix + path }));
+      const headers = await retrying(() => change({ method: 'DELETE', key: prefix + path }));
       return { isOnlyHidden: headers['x-amz-delete-marker'] === 'true' };
     } catch (thrown) {
       // Some servers answer so when a delete is repeated.
@@ -151,7 +151,7 @@ export function createS3Target(
   return {
     shown,
     async *list() {
-      for await (const { files } of pagesOf((after) => repeating(() => page(after)))) yield* files;
+      for await (const { files } of pagesOf((after) => retrying(() => page(after)))) yield* files;
     },
     get,
     async put(path, open) {
@@ -162,7 +162,7 @@ export function createS3Target(
         bytes += chunk.length;
       }
       const headers = { 'content-length': String(bytes), 'content-md5': md5.digest('base64') };
-      await repeating(() =>
+      await retrying(() =>
         change({ method: 'PUT', key: prefix + path, headers, body: throttle(open()) }),
       );
     },

@@ -10,11 +10,11 @@ import { download } from './file-backup.ts';
 
 const renewalsPerHold = 5;
 
-const isPassing = (thrown: unknown): boolean => thrown instanceof ClientError && mayPass(thrown);
+const isTransient = (thrown: unknown): boolean => thrown instanceof ClientError && mayPass(thrown);
 
 /** Without a leader no copy is dropped, and a backup in an outage is worth the most. */
 function unlessPassing(thrown: unknown): void {
-  if (isPassing(thrown)) return;
+  if (isTransient(thrown)) return;
   if (!(thrown instanceof ClientError) || thrown.code !== 'not-found') throw thrown;
   throw new ExitError('not built', 'a backup to a target needs agents of release 0.5 or later');
 }
@@ -45,7 +45,7 @@ export async function withClusterSource<T>(
       async *readBlocks(blocks) {
         yield* (await client.readBackupBlocks({ body: { blocks } })).body;
       },
-      mayPass: isPassing,
+      isTransient,
     });
   } finally {
     clearInterval(timer);

@@ -1,13 +1,13 @@
 /** `backup ls` and `backup verify` on a target. They need no agent. */
 import { readHistory } from '../../backup/history.ts';
 import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
-import { counts } from '../../backup/shortfalls.ts';
+import { failsRestore } from '../../backup/shortfalls.ts';
 import { isComplete, isFull } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import {
   type CheckedSnapshot,
-  judgeByKnownDamage,
-  type Verdict,
+  reportKnownDamage,
+  type TargetReport,
   verifyTarget,
 } from '../../backup/verify-target.ts';
 import { plural, sizeOf } from '../../base/words.ts';
@@ -16,14 +16,14 @@ import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { lacksText, shownLack } from './shortfall-text.ts';
+import { shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { damageText, reportDamage, vanishedText } from './target-contents.ts';
 import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 
 const pinsShownMax = 20;
 
-const forecastText = ({ lacks }: Verdict, options: Options): string =>
-  lacksText(lacks?.filter(counts) ?? [], options, 'If the cluster loses them');
+const forecastText = ({ shortfalls }: TargetReport, options: Options): string =>
+  shortfallsText(shortfalls?.filter(failsRestore) ?? [], options, 'If the cluster loses them');
 
 function stateText({ snapshot: { manifest }, isIntact }: CheckedSnapshot): string {
   const made = isComplete(manifest) ? 'complete' : 'INCOMPLETE';
@@ -37,8 +37,8 @@ async function list(
   io: Io,
 ): Promise<Outcome> {
   const history = await readHistory(repository, workspace.folder);
-  const verdict = await withContents(history, workspace, judgeByKnownDamage);
-  const checked = verdict.snapshots.toReversed();
+  const report = await withContents(history, workspace, reportKnownDamage);
+  const checked = report.snapshots.toReversed();
   const snapshots = checked.map(({ snapshot: { generation, manifest }, isIntact }) => {
     const { id, createdAt, node, only, names, pins, sentBytes } = manifest;
     const complete = isIntact && isComplete(manifest);
@@ -69,14 +69,14 @@ async function list(
     const state = one.snapshots.length === 0 ? ', and is unfinished' : '';
     return `generation ${one.number} takes ${sizeOf(bytesOfGeneration(one))}${state}\n`;
   });
-  const problems = verdict.isIntact ? [] : verdict.problems;
-  const lacking = verdict.lacks?.map(shownLack) ?? [];
+  const problems = report.isIntact ? [] : report.problems;
+  const lacking = report.shortfalls?.map(shownShortfall) ?? [];
   const { clusterId, target } = repository;
   return {
     value: { target: target.shown, clusterId, snapshots, generations, problems, lacking },
-    text: table + sizes.join('') + forecastText(verdict, options),
+    text: table + sizes.join('') + forecastText(report, options),
     lacks:
-      verdict.awaitsRun || history.unread.length > 0
+      report.awaitsRun || history.unread.length > 0
         ? damageText(repository, problems)
         : await vanishedText(history, options, io),
   };
@@ -90,10 +90,13 @@ function affectedText({ snapshot, affected: { count, first } }: CheckedSnapshot)
   return `${head}:\n${lines.join('')}${more}`;
 }
 
-function summaryOf({ isIntact, problems, lacks }: Verdict, isIncomplete: boolean): string {
+function summaryOf(
+  { isIntact, problems, shortfalls }: TargetReport,
+  isIncomplete: boolean,
+): string {
   if (!isIntact || isIncomplete) return '';
   if (problems.length > 0) return ': no snapshot lacks those blocks any more';
-  return lacks?.some(counts) ? ': what was saved is intact' : ': all is intact';
+  return shortfalls?.some(failsRestore) ? ': what was saved is intact' : ': all is intact';
 }
 
 async function verify(
@@ -106,10 +109,10 @@ async function verify(
   const bytes = bytesOfGenerations(generations);
   const progress = createProgressBar(io, 'verify', bytes);
   const how = { passphrase, workspace, onProgress: progress.add };
-  const verdict = await verifyTarget(history, how).finally(progress.end);
-  const { problems } = verdict;
+  const report = await verifyTarget(history, how).finally(progress.end);
+  const { problems } = report;
   const packs = generations.flatMap(history.packsOf).length;
-  const snapshots = verdict.snapshots.map(({ snapshot, ...checked }) => ({
+  const snapshots = report.snapshots.map(({ snapshot, ...checked }) => ({
     id: snapshot.manifest.id,
     generation: snapshot.generation.number,
     isFull: isFull(snapshot),
@@ -121,15 +124,16 @@ async function verify(
       : ((await vanishedText(history, options, io)) ?? incompleteText(history.snapshots));
   const text =
     problems.map((problem) => `${problem}\n`).join('') +
-    verdict.snapshots.map(affectedText).join('') +
-    forecastText(verdict, options) +
+    report.snapshots.map(affectedText).join('') +
+    forecastText(report, options) +
     `read ${plural(snapshots.length, 'snapshot')} and ${plural(packs, 'pack')}, ${sizeOf(bytes)}` +
-    `${summaryOf(verdict, incomplete !== null)}\n`;
-  const lacking = verdict.lacks?.map(shownLack) ?? [];
+    `${summaryOf(report, incomplete !== null)}\n`;
+  const lacking = report.shortfalls?.map(shownShortfall) ?? [];
   const value = { target: target.shown, packs, bytes, problems, snapshots, lacking };
-  if (verdict.isIntact) return { value, text, lacks: incomplete };
-  if (verdict.awaitsRun) await reportDamage(repository, problems, options, io);
-  const rest = verdict.lacks === null ? "Its newest snapshot can't be read" : 'The rest restores';
+  if (report.isIntact) return { value, text, lacks: incomplete };
+  if (report.awaitsRun) await reportDamage(repository, problems, options, io);
+  const rest =
+    report.shortfalls === null ? "Its newest snapshot can't be read" : 'The rest restores';
   const damage =
     `${target.shown} is damaged. ${rest}, and the next backup sends again what ` +
     `the cluster still has. 'backup --new-generation' and 'backup prune' clear the damaged files`;

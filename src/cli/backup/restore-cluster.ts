@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { faultsOf } from '../../backup/damage.ts';
 import { isLoss } from '../../backup/repository.ts';
-import { excusedAmong, lacksOf } from '../../backup/shortfalls.ts';
+import { excusedAmong, shortfallsOf } from '../../backup/shortfalls.ts';
 import { fetchCatalog, readWholeList } from '../../backup/snapshot-files.ts';
 import { findSecrets } from '../../backup/snapshot-keys.ts';
 import { AgentError } from '../../base/error.ts';
@@ -21,7 +21,7 @@ import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
 import { type Options, restore } from './file-backup.ts';
-import { lacksText, restoreCommand, shownLack } from './shortfall-text.ts';
+import { restoreCommand, shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { incompleteText, snapshotText } from './target-options.ts';
 
@@ -87,14 +87,14 @@ async function makeCluster(restoring: Restoring): Promise<Outcome> {
   const { blocks, pinsMissing, data } = made.value;
   // The store has the last word on what has arrived.
   const absent = pinsMissing?.count ?? 0;
-  const lacking = absent === 0 ? [] : await lacksOf(contents, scope);
+  const lacking = absent === 0 ? [] : await shortfallsOf(contents, scope);
   const failed = absent - excusedAmong(lacking).size;
   const problems = faultsOf(contents.repository);
   const next =
     blocks === null
       ? 'When enough nodes have joined, send them the content: ' +
         `${restoreCommand({ ...options, data }, '--missing')}\n`
-      : lacksText(lacking, { ...options, data }, 'Once the agent runs');
+      : shortfallsText(lacking, { ...options, data }, 'Once the agent runs');
   const lacks = [
     shortage && `${shortage}, so the cluster is restored without it`,
     failed > 0 && problems.length > 0 && firstOf(problems, 3),
@@ -102,7 +102,7 @@ async function makeCluster(restoring: Restoring): Promise<Outcome> {
     made.lacks,
   ];
   return {
-    value: { ...made.value, snapshot: id, problems, lacking: lacking.map(shownLack) },
+    value: { ...made.value, snapshot: id, problems, lacking: lacking.map(shownShortfall) },
     text: `from ${snapshotText(snapshot)}\n${made.text}${next}`,
     lacks: lacks.filter(Boolean).join('; ') || null,
   };

@@ -5,7 +5,7 @@
  */
 
 import { nullIfLost } from '../../backup/repository.ts';
-import { type BrokenPin, excusedAmong, lacksOfPins } from '../../backup/shortfalls.ts';
+import { type BrokenPin, excusedAmong, shortfallsOfPins } from '../../backup/shortfalls.ts';
 import { readWholeList } from '../../backup/snapshot-files.ts';
 import { type ListedRoot, type RootSource, rootsOf } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';
@@ -20,7 +20,7 @@ import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { namedPinText, type Options } from './file-backup.ts';
-import { lacksText, shownLack } from './shortfall-text.ts';
+import { shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { uploadDags } from './upload-dags.ts';
 
@@ -119,7 +119,7 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
     const unsaved = pin.isExcusable ? 'excused' : 'unsaved';
     return { ...pin, root, cause: contents.dags.wasWhole(root) ? 'damaged' : unsaved };
   });
-  const lacking = await lacksOfPins(contents, scope, broken);
+  const lacking = await shortfallsOfPins(contents, scope, broken);
   const excused = excusedAmong(lacking);
   const failed = [...errors]
     .filter(([{ cid }]) => !excused.has(cid))
@@ -137,10 +137,12 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
       snapshot: scope.snapshots[0].manifest.id,
       ...sent,
       failed,
-      lacking: lacking.map(shownLack),
+      lacking: lacking.map(shownShortfall),
     },
     text:
-      lines.join('') + summary + lacksText(lacking, options, 'Unless a node with a copy returns'),
+      lines.join('') +
+      summary +
+      shortfallsText(lacking, options, 'Unless a node with a copy returns'),
     lacks: failed.length === 0 ? null : `${plural(failed.length, 'pin')} could not be restored`,
   };
 }

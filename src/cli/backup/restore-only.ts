@@ -170,10 +170,10 @@ async function restoreOne(
   wanted: Wanted,
   states: readonly State[],
 ): Promise<Attempt> {
-  const { surprises } = restoring.contents.dags;
-  const before = surprises();
+  const { damageCount } = restoring.contents.dags;
+  const before = damageCount();
   return attempt(restoring, client, wanted, states).catch((thrown: unknown) => {
-    if (!isLoss(thrown) || surprises() === before) throw thrown;
+    if (!isLoss(thrown) || damageCount() === before) throw thrown;
     return restoreOne(restoring, client, wanted, states);
   });
 }

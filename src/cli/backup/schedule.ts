@@ -4,7 +4,7 @@
  */
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { claimRepository } from '../../backup/repository.ts';
+import { openOrInitRepository } from '../../backup/repository.ts';
 import type { Target } from '../../backup/targets/api.ts';
 import { s3Variables } from '../../backup/targets/s3-requests.ts';
 import { systemReason } from '../../base/system-reason.ts';
@@ -177,7 +177,7 @@ export async function installSchedule(options: Options, io: Io, given?: Machine)
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       for (const name of only ?? []) await client.getName({ name });
-      await claimRepository(target, { passphrase, clusterId });
+      await openOrInitRepository(target, { passphrase, clusterId });
       const folders = isBucket(target) ? [] : [target.shown];
       for (const folder of folders) await prepareFolder(folder, user);
       const shared = wordsOf([...Object.entries(files), ['--url', options.url]]);

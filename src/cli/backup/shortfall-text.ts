@@ -1,7 +1,7 @@
 /** How every command tells what a target lacks: by path, and with the command for the rest. */
 
 import type { Loss } from '../../backup/restorable.ts';
-import type { Cause, Lack } from '../../backup/shortfalls.ts';
+import type { Cause, Shortfall } from '../../backup/shortfalls.ts';
 import { programText, shellArgument } from '../program-name.ts';
 import { clean } from '../table.ts';
 import { namedPinText, type Options } from './file-backup.ts';
@@ -22,7 +22,7 @@ interface ShownLoss {
   readonly olderIn: string | null;
 }
 
-export interface ShownLack {
+export interface ShownShortfall {
   readonly what: string;
   readonly cid: string;
   readonly cause: Cause;
@@ -36,7 +36,7 @@ export interface ShownLack {
 export const shownLosses = (losses: readonly Loss[]): ShownLoss[] =>
   losses.map(({ path, older }) => ({ path, olderIn: older?.snapshot.manifest.id ?? null }));
 
-export const shownLack = ({ what, pin, found, losses }: Lack): ShownLack => ({
+export const shownShortfall = ({ what, pin, found, losses }: Shortfall): ShownShortfall => ({
   what,
   cid: pin.cid,
   cause: pin.cause,
@@ -77,13 +77,14 @@ export function restoreCommand(options: Options, ...words: string[]): string {
   return `${programText()} restore ${[...flags, ...words].map(shellArgument).join(' ')}`;
 }
 
-const isEarlierVersion = ({ pin }: Lack): boolean =>
+const isEarlierVersion = ({ pin }: Shortfall): boolean =>
   pin.currentOf.length === 0 && pin.versionOf !== undefined;
 
-function lackText(lack: Lack): string {
-  const { what, pin, found, losses } = lack;
+function shortfallText(shortfall: Shortfall): string {
+  const { what, pin, found, losses } = shortfall;
   const cause = causeTexts[pin.cause];
-  if (isEarlierVersion(lack)) return `${what}, an earlier version of @${pin.versionOf}, ${cause}\n`;
+  if (isEarlierVersion(shortfall))
+    return `${what}, an earlier version of @${pin.versionOf}, ${cause}\n`;
   const subject = what === pin.cid ? namedPinText(what, pin.name) : what;
   if (found === null) return `${subject} ${cause}; nothing of it can be restored\n`;
   const state = found.state.cid.equals(pin.root) ? 'it' : 'an older state';
@@ -93,10 +94,16 @@ function lackText(lack: Lack): string {
 }
 
 /** `when` begins the sentence with the next command. */
-export function lacksText(lacks: readonly Lack[], options: Options, when: string): string {
-  const left = lacks.filter((lack) => lack.found !== null && !isEarlierVersion(lack));
+export function shortfallsText(
+  shortfalls: readonly Shortfall[],
+  options: Options,
+  when: string,
+): string {
+  const left = shortfalls.filter(
+    (shortfall) => shortfall.found !== null && !isEarlierVersion(shortfall),
+  );
   const flags = left.slice(0, shownMax).flatMap(({ what }) => ['--only', what]);
   const command = restoreCommand(options, ...flags);
   const next = `${when}, this brings back what the target has of them: ${command}\n`;
-  return firstLines(lacks, lackText) + (left.length > 0 ? next : '');
+  return firstLines(shortfalls, shortfallText) + (left.length > 0 ? next : '');
 }

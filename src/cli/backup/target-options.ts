@@ -1,6 +1,10 @@
 /** What the commands on a target share: its passphrase, and the words for a snapshot. */
 import { join } from 'node:path';
-import { fittingPassphrase, openRepository, type Repository } from '../../backup/repository.ts';
+import {
+  openRepository,
+  type Repository,
+  trimPassphraseIfNeeded,
+} from '../../backup/repository.ts';
 import { isComplete, type Manifest, pinsLacking, type Snapshot } from '../../backup/snapshots.ts';
 import type { Target } from '../../backup/targets/api.ts';
 import { openTarget } from '../../backup/targets/open-target.ts';
@@ -48,7 +52,7 @@ export async function withTarget<T>(
     const hasCache = io.env.XDG_CACHE_HOME || homeFolder(io.env) !== null;
     const cache = hasCache ? join(cacheFolder(io.env, ''), 'backups') : null;
     const attempt = async (spelling: Uint8Array): Promise<T> => {
-      const passphrase = await fittingPassphrase(target, spelling);
+      const passphrase = await trimPassphraseIfNeeded(target, spelling);
       return withWorkspace(cache, (workspace) => work({ target, passphrase, workspace }));
     };
     const opens = (spelling: Uint8Array): Promise<boolean> =>

@@ -5,14 +5,14 @@
 import { readHistory } from '../../backup/history.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
 import {
-  claimRepository,
   idOfTarget,
+  openOrInitRepository,
   openRepository,
   type Repository,
   reopenRepository,
 } from '../../backup/repository.ts';
 import { scopeOfAll } from '../../backup/saved-states.ts';
-import { isDamage, lacksOf } from '../../backup/shortfalls.ts';
+import { isDamage, shortfallsOf } from '../../backup/shortfalls.ts';
 import { isComplete } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import { AgentError, errorText } from '../../base/error.ts';
@@ -87,7 +87,9 @@ async function damageLeft(
   if (!hasMarks || (manifest.only === null && isComplete(manifest))) return [...unhealed];
   const history = await readHistory(await openRepository(target, passphrase), workspace.folder);
   const scope = scopeOfAll(history);
-  const lacks = scope ? await withContents(history, workspace, (one) => lacksOf(one, scope)) : [];
+  const lacks = scope
+    ? await withContents(history, workspace, (one) => shortfallsOf(one, scope))
+    : [];
   return [...unhealed, ...lacks.filter(isDamage).map(({ what }) => `${what} has lost blocks`)];
 }
 
@@ -149,7 +151,7 @@ async function sendAndRecord(run: Run, isNewGeneration: boolean): Promise<Record
   const lacks = await record(run, made, tookMs, idOfTarget(repository));
   const left = await damageLeft(run, made);
   const damage = left.length === 0 ? null : damageText(repository, left);
-  const { shortage } = made.room;
+  const { shortage } = made.space;
   // Without a leader, this would only wait for its timeout.
   if (made.manifest.linearizable)
     await recordCondition(run.client, repository, { damage, shortage });
@@ -173,7 +175,7 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
       const { target, passphrase } = opened;
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
-      const opener = options.existing ? reopenRepository : claimRepository;
+      const opener = options.existing ? reopenRepository : openOrInitRepository;
       const run: Run = {
         ...opened,
         client,
@@ -182,7 +184,7 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
         open: () => opener(target, { passphrase, clusterId }),
       };
       const first = await sendAndRecord(run, options.newGeneration === true);
-      return outcomeOf(target.shown, first.room.isRenewalDue ? await renew(run, first) : first);
+      return outcomeOf(target.shown, first.space.isRenewalDue ? await renew(run, first) : first);
     }),
   );
 }

@@ -9,8 +9,8 @@ import { ProblemError } from '../../base/problem-error.ts';
 import { noName } from '../../catalog/name-versions.ts';
 import {
   domainsOf,
+  fallbackOf,
   hasEdits,
-  lendingOf,
   type NameRecord,
   type NameSettings,
 } from '../../catalog/names.ts';
@@ -42,7 +42,7 @@ import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 import { createNameFileRoutes } from './name-files.ts';
-import { shownLending } from './public.ts';
+import { shownFallback } from './public.ts';
 
 const params = z.object({ name: nameField });
 const readQuery = z.strictObject({ consistency, timeoutMs });
@@ -215,7 +215,7 @@ export function createNameRoutes(
           ...(one.atPath && { atPath: one.atPath }),
         }));
         const versions = await published.mark(kept);
-        const previous = shownLending(lendingOf(record));
+        const previous = shownFallback(fallbackOf(record));
         const { keep } = record.settings;
         return withFreshness(exchange.reply, fresh, { name, keep, versions, previous });
       },

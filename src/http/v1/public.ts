@@ -1,7 +1,7 @@
 /** The routes of the HTTP API that mark pins as public, and list all that is public. */
 import { z } from 'zod';
-import type { Lending } from '../../catalog/names.ts';
-import { unlessOver } from '../../names/rules.ts';
+import type { Fallback } from '../../catalog/names.ts';
+import { unlessExpired } from '../../names/rules.ts';
 import { type PublicAddress, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
@@ -14,9 +14,9 @@ const query = z.strictObject({ timeoutMs });
 const written = { description: 'Committed and applied', schema: 'PublicWritten' } as const;
 
 /** The previous version whose files are served now, or null. */
-export function shownLending(last: Lending | null): { cid: string; until: string } | null {
-  const lending = unlessOver(last, Date.now());
-  return lending && { cid: lending.cid, until: timeText(lending.untilMs) };
+export function shownFallback(last: Fallback | null): { cid: string; until: string } | null {
+  const fallback = unlessExpired(last, Date.now());
+  return fallback && { cid: fallback.cid, until: timeText(fallback.untilMs) };
 }
 
 export function createPublicRoutes(
@@ -45,10 +45,10 @@ export function createPublicRoutes(
       handle: async () => {
         const { names, pins } = await published.roots();
         return {
-          names: names.map(({ lending, ...one }) => ({
+          names: names.map(({ fallback, ...one }) => ({
             ...one,
             url: publicUrlOf(publicAddress(), one),
-            previous: shownLending(lending),
+            previous: shownFallback(fallback),
             announcement: published.announcementOf(one),
           })),
           pins: pins.map((pin) => ({

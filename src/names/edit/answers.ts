@@ -9,7 +9,7 @@ import { notMade } from './queue.ts';
 
 type Answers = ReadonlyMap<PeerId, Outcome<CopyStatus>>;
 
-export interface Shortfall {
+export interface MissingCopies {
   readonly refusal: Refusal;
   /** Waiting would not help: the holders are full, or no node has a block. */
   readonly isFinal: boolean;
@@ -20,7 +20,7 @@ export interface Shortfall {
 export const hasHoles = (answer: Outcome<CopyStatus> | undefined): boolean =>
   answer?.ok === true && answer.value.lacksOnlyHoles === true;
 
-export const isComing = (answer: Outcome<CopyStatus> | undefined): boolean =>
+export const isFetching = (answer: Outcome<CopyStatus> | undefined): boolean =>
   answer?.ok === true && ['queued', 'fetching'].includes(answer.value.state) && !hasHoles(answer);
 
 export const isWhole = (answer: Outcome<CopyStatus> | undefined): boolean =>
@@ -31,7 +31,7 @@ export const isStored = (answer: Outcome<CopyStatus> | undefined): boolean =>
   isWhole(answer) || hasHoles(answer);
 
 export const hasFailed = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer !== undefined && !isComing(answer) && !isStored(answer);
+  answer !== undefined && !isFetching(answer) && !isStored(answer);
 
 export function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
   if (answer === undefined) return false;
@@ -40,7 +40,7 @@ export function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
 }
 
 /** Whether the holder would answer the same again: no node has a block, or it refuses the DAG. */
-function isLasting(answer: Outcome<CopyStatus> | undefined): boolean {
+function isPermanentFailure(answer: Outcome<CopyStatus> | undefined): boolean {
   if (answer === undefined) return false;
   if (answer.ok) return answer.value.state === 'unavailable' && answer.value.attempts > 1;
   return ['bad-request', 'too-large', 'internal'].includes(answer.error.code);
@@ -48,7 +48,7 @@ function isLasting(answer: Outcome<CopyStatus> | undefined): boolean {
 
 function causeOf(answer: Outcome<CopyStatus> | undefined): string {
   if (answer === undefined) return 'has not answered';
-  if (isComing(answer)) return 'is still fetching it';
+  if (isFetching(answer)) return 'is still fetching it';
   const why = answer.ok
     ? withoutCode(answer.value.lastError ?? answer.value.state)
     : answer.error.message;
@@ -56,15 +56,15 @@ function causeOf(answer: Outcome<CopyStatus> | undefined): string {
 }
 
 /** Whether the DAG itself may be at fault, so that a further holder would fail too. */
-export const blamesContent = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  isLasting(answer) || (answer?.ok === true && answer.value.state === 'unavailable');
+export const isContentFailure = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  isPermanentFailure(answer) || (answer?.ok === true && answer.value.state === 'unavailable');
 
-export function shortfallOf(
+export function missingCopiesOf(
   context: Pick<EditView, 'members'>,
   answers: Answers,
   asked: readonly PeerId[],
   { needed, uncounted = [] }: Holders,
-): Shortfall {
+): MissingCopies {
   const lacking = asked.filter((peer) => !isStored(answers.get(peer)));
   const nameOf = (peer: PeerId): string =>
     context.members().find(({ peerId }) => peerId === peer)?.name ?? peer;
@@ -77,12 +77,14 @@ export function shortfallOf(
   const fullCount = lacking.filter((peer) => isFull(answers.get(peer))).length;
   const hasNoRoom = fullCount > 0 && asked.length - fullCount < needed;
   const given = [...answers.values()];
-  const isSeeking = given.some((answer) => isComing(answer) || blamesContent(answer));
-  const isFutile =
-    stored === 0 && asked.length > 0 && asked.every((peer) => isLasting(answers.get(peer)));
+  const isSeeking = given.some((answer) => isFetching(answer) || isContentFailure(answer));
+  const isPermanent =
+    stored === 0 &&
+    asked.length > 0 &&
+    asked.every((peer) => isPermanentFailure(answers.get(peer)));
   return {
     refusal: notMade([count, ...causes].join('; '), hasNoRoom ? 'disk-full' : 'unavailable'),
-    isFinal: hasNoRoom || isFutile,
+    isFinal: hasNoRoom || isPermanent,
     mayLackBlock: isSeeking && !given.some(isWhole),
   };
 }

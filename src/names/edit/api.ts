@@ -1,7 +1,7 @@
 /**
  * The interface of the step machine that edits names. Every node runs one, in two roles. As the
- * *door* it takes its clients' edits and finds them an editor. As the *editor* of a name it applies
- * the waiting edits together, has the holders store the new state, and commits one entry.
+ * *forwarder* it takes its clients' edits and finds them an editor. As the *editor* of a name it
+ * applies the waiting edits together, has the holders store the new state, and commits one entry.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
@@ -11,9 +11,9 @@ import type { Procedure, Runtime } from '../../replication/machine/runtime.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
 import type {
+  AttributedEdit,
   EndUpload,
   Prepare,
-  SignedEdit,
   StandInsAnswer,
   StandInsWanted,
   Take,
@@ -27,7 +27,7 @@ import type { Quota } from './rules.ts';
 /** The longest wait for the log, whatever time an edit has. Without a quorum it ends there. */
 export const logMsMax: Ms = 10_000;
 /** An entry gets this long to commit, even if its edits have less time left. */
-export const settleMs: Ms = 2000;
+export const commitMsMin: Ms = 2000;
 
 export interface AppliedTree {
   /** null if no edit has changed anything. */
@@ -103,8 +103,8 @@ export interface EditServices {
    * Makes a client's edit, and waits until this node has applied it. A refused edit never takes
    * effect, unless the code is `outcome-unknown`.
    */
-  edit(args: { name: string; edit: SignedEdit; withinMs: Ms }): EditOutcome;
-  /** Makes the edits that another door has passed. */
+  edit(args: { name: string; edit: AttributedEdit; withinMs: Ms }): EditOutcome;
+  /** Makes the edits that another forwarder has passed. */
   take(args: Take): Taken;
   /** Has `min` of the name's holders store content that an edit will link, until `upload-ended`. */
   spread(args: Upload): null;

@@ -12,15 +12,15 @@ import { editBlocksMax, type Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import {
-  blamesContent,
   hasFailed,
   hasHoles,
-  isComing,
+  isContentFailure,
+  isFetching,
   isFull,
   isStored,
   isWhole,
-  type Shortfall,
-  shortfallOf,
+  type MissingCopies,
+  missingCopiesOf,
 } from './answers.ts';
 import type { EditContext, Holders } from './api.ts';
 import { createStandInSearch } from './stand-in-search.ts';
@@ -31,7 +31,7 @@ export const silentMs: Ms = 1500;
 /** The same for a stand-in, which has to copy the whole name. */
 const standInAfterMs: Ms = 3000;
 /** A holder that has stored a state of this age is close. */
-const closeMs: Ms = 5000;
+const recentMs: Ms = 5000;
 const watchEveryMs: Ms = 100;
 /** A request carries at most this much, so that it holds up no heartbeat for long. */
 const requestBytesMax = 512 * 1024;
@@ -49,7 +49,7 @@ interface Offer {
 }
 
 /** The requests of one stream to one holder. */
-interface Link {
+interface HolderProgress {
   /** The DAG that the holder is working on. */
   storing: CidText | null;
   askedMs: Ms;
@@ -64,7 +64,7 @@ interface Link {
   unsent: Blocks;
 }
 
-export interface Gathered {
+export interface StoredCopies {
   /** The holders that have the DAG, with one of their copies. */
   readonly confirmed: readonly PeerId[];
   readonly copy: CopyStatus;
@@ -73,21 +73,21 @@ export interface Gathered {
   readonly failed: readonly PeerId[];
 }
 
-export interface Gathering {
+export interface CopyRequest {
   /** Requests of one stream replace each other: the states of a name, or one upload. */
   readonly stream: string;
   readonly request: Prepare;
   readonly holders: Holders;
   /** Called with the missing copies. Return false to stop waiting. */
-  readonly goesOn: (shortfall: Refusal) => boolean;
+  readonly keepWaiting: (missing: Refusal) => boolean;
 }
 
-export interface Copying {
-  gather(gathering: Gathering): Procedure<Gathered | Shortfall>;
+export interface Replicator {
+  replicate(gathering: CopyRequest): Procedure<StoredCopies | MissingCopies>;
   /** The DAGs of the stream that some holder is still storing. */
   inUse(stream: string): Set<CidText>;
   /** Whether the holder has stored the last DAG of the stream that it was sent. */
-  isInStep(stream: string, peer: PeerId): boolean;
+  isInSync(stream: string, peer: PeerId): boolean;
   /** Whether the holder has stored `base`, or a DAG that was offered a moment ago. */
   isClose(stream: string, peer: PeerId, base: CidText): boolean;
   isFailing(stream: string, peer: PeerId): boolean;
@@ -98,8 +98,8 @@ export interface Copying {
 }
 
 interface Stream {
-  readonly links: Map<PeerId, Link>;
-  readonly inStep: Set<PeerId>;
+  readonly progressOf: Map<PeerId, HolderProgress>;
+  readonly inSync: Set<PeerId>;
   isClosed: boolean;
 }
 
@@ -118,17 +118,21 @@ function countWithin(blocks: Blocks, bytesMax: number): number {
 const newestOf = (blocks: Blocks): Blocks =>
   blocks.slice(blocks.length - countWithin(blocks.toReversed(), skippedBytesMax));
 
-function noteEnd(link: Link, { request, madeMs }: Offer, answer: Outcome<CopyStatus>): void {
-  link.whole = isWhole(answer) ? { cid: request.cid, madeMs } : null;
-  link.isFailing = !isStored(answer) && (answer.ok || isFull(answer));
+function noteEnd(
+  progress: HolderProgress,
+  { request, madeMs }: Offer,
+  answer: Outcome<CopyStatus>,
+): void {
+  progress.whole = isWhole(answer) ? { cid: request.cid, madeMs } : null;
+  progress.isFailing = !isStored(answer) && (answer.ok || isFull(answer));
 }
 
-export function createCopying(context: EditContext): Copying {
+export function createReplicator(context: EditContext): Replicator {
   const { runtime } = context;
   const streams = new Map<string, Stream>();
 
   function streamOf(id: string): Stream {
-    const stream = streams.get(id) ?? { links: new Map(), inStep: new Set(), isClosed: false };
+    const stream = streams.get(id) ?? { progressOf: new Map(), inSync: new Set(), isClosed: false };
     // The least recently used comes first.
     streams.delete(id);
     streams.set(id, stream);
@@ -137,22 +141,22 @@ export function createCopying(context: EditContext): Copying {
     return stream;
   }
 
-  function noteProgress(to: PeerId, link: Link, answer: Outcome<CopyStatus>): void {
-    if (!answer.ok || !isComing(answer)) {
-      link.fetched = null;
+  function noteProgress(to: PeerId, progress: HolderProgress, answer: Outcome<CopyStatus>): void {
+    if (!answer.ok || !isFetching(answer)) {
+      progress.fetched = null;
       return;
     }
     const { bytesDone, lastError } = answer.value;
     // Under the send limit it may wait for other copies. The holder fails it if those stand still.
-    const isInLine = lastError === null && context.isSendLimited?.(to) === true;
-    if (isInLine || bytesDone > (link.fetched?.bytes ?? 0))
-      link.fetched = { bytes: bytesDone, grownMs: runtime.nowMs() };
+    const isThrottled = lastError === null && context.isSendLimited?.(to) === true;
+    if (isThrottled || bytesDone > (progress.fetched?.bytes ?? 0))
+      progress.fetched = { bytes: bytesDone, grownMs: runtime.nowMs() };
   }
 
-  function* send(stream: Stream, to: PeerId, link: Link, offer: Offer): Procedure {
-    const unsent = link.unsent.splice(0);
+  function* send(stream: Stream, to: PeerId, progress: HolderProgress, offer: Offer): Procedure {
+    const unsent = progress.unsent.splice(0);
     while (!stream.isClosed) {
-      link.askedMs = runtime.nowMs();
+      progress.askedMs = runtime.nowMs();
       const blocks = unsent.splice(0, countWithin(unsent, requestBytesMax));
       const more = unsent.length > 0;
       const request = { ...offer.request, blocks, ...(more && { more }) };
@@ -160,26 +164,26 @@ export function createCopying(context: EditContext): Copying {
       const answer = yield* attempt(runtime.call('prepare', { to, request, timeoutMs }));
       if (more && answer.ok) continue;
       offer.answers.set(to, answer);
-      noteProgress(to, link, answer);
-      if (!isComing(answer)) noteEnd(link, offer, answer);
-      if (isWhole(answer)) stream.inStep.add(to);
-      else stream.inStep.delete(to);
+      noteProgress(to, progress, answer);
+      if (!isFetching(answer)) noteEnd(progress, offer, answer);
+      if (isWhole(answer)) stream.inSync.add(to);
+      else stream.inSync.delete(to);
       offer.onAnswer();
-      if (!isComing(answer)) return;
+      if (!isFetching(answer)) return;
     }
   }
 
-  function* sendAll(stream: Stream, to: PeerId, link: Link): Procedure {
-    for (let offer = link.next; offer !== null && !stream.isClosed; offer = link.next) {
-      link.next = null;
-      link.storing = offer.request.cid;
-      yield* send(stream, to, link, offer);
+  function* sendAll(stream: Stream, to: PeerId, progress: HolderProgress): Procedure {
+    for (let offer = progress.next; offer !== null && !stream.isClosed; offer = progress.next) {
+      progress.next = null;
+      progress.storing = offer.request.cid;
+      yield* send(stream, to, progress, offer);
     }
-    link.storing = null;
+    progress.storing = null;
   }
 
   function ask(stream: Stream, to: PeerId, offer: Offer): void {
-    const link = stream.links.get(to) ?? {
+    const progress = stream.progressOf.get(to) ?? {
       storing: null,
       askedMs: 0,
       fetched: null,
@@ -188,21 +192,21 @@ export function createCopying(context: EditContext): Copying {
       next: null,
       unsent: [],
     };
-    stream.links.set(to, link);
-    link.next = offer;
-    link.unsent = [...newestOf(link.unsent), ...offer.request.blocks];
-    if (link.storing !== null) return;
-    link.storing = offer.request.cid;
-    link.askedMs = runtime.nowMs();
-    runtime.spawn('a holder was not asked for a copy', sendAll(stream, to, link));
+    stream.progressOf.set(to, progress);
+    progress.next = offer;
+    progress.unsent = [...newestOf(progress.unsent), ...offer.request.blocks];
+    if (progress.storing !== null) return;
+    progress.storing = offer.request.cid;
+    progress.askedMs = runtime.nowMs();
+    runtime.spawn('a holder was not asked for a copy', sendAll(stream, to, progress));
   }
 
-  function* gather({
+  function* replicate({
     stream: id,
     request,
     holders,
-    goesOn,
-  }: Gathering): Procedure<Gathered | Shortfall> {
+    keepWaiting,
+  }: CopyRequest): Procedure<StoredCopies | MissingCopies> {
     const stream = streamOf(id);
     const answered = runtime.signal();
     const offer: Offer = {
@@ -213,7 +217,7 @@ export function createCopying(context: EditContext): Copying {
     };
     const { answers } = offer;
     const { needed, chosen, leaving = [], uncounted = [], standIns } = holders;
-    const patienceMs = standIns ? standInAfterMs : silentMs;
+    const silenceMsMax = standIns ? standInAfterMs : silentMs;
     const asked: PeerId[] = [];
     const spares = [...(holders.spares ?? [])];
     /** The stand-ins that have not been asked yet. */
@@ -230,26 +234,26 @@ export function createCopying(context: EditContext): Copying {
       ask(stream, peer, offer);
     }
 
-    function isCountedOn(peer: PeerId): boolean {
+    function isResponsive(peer: PeerId): boolean {
       const answer = answers.get(peer);
       if (isStored(answer) || hasFailed(answer)) return isStored(answer);
-      const silentForMs = runtime.nowMs() - (stream.links.get(peer)?.askedMs ?? 0);
+      const silentForMs = runtime.nowMs() - (stream.progressOf.get(peer)?.askedMs ?? 0);
       // A spare would only lengthen the queue of the send limit.
-      const isPatient = silentForMs < patienceMs || context.isSendLimited?.(peer) === true;
-      return context.isReachable(peer) && isPatient;
+      const isInTime = silentForMs < silenceMsMax || context.isSendLimited?.(peer) === true;
+      return context.isReachable(peer) && isInTime;
     }
 
     /** A holder that has returned needs only what it missed, so it may overtake its stand-in. */
     function askAgain(peer: PeerId): void {
-      const link = stream.links.get(peer);
-      const isDue = link?.storing === null && runtime.nowMs() - link.askedMs >= silentMs;
+      const progress = stream.progressOf.get(peer);
+      const isDue = progress?.storing === null && runtime.nowMs() - progress.askedMs >= silentMs;
       if (isDue && context.isReachable(peer)) ask(stream, peer, offer);
     }
 
     function seekStandIns(failed: readonly PeerId[], hasCopy: boolean): void {
       for (const peer of failed) askAgain(peer);
-      if (!hasCopy && failed.some((peer) => blamesContent(answers.get(peer)))) return;
-      const lacking = asked.filter((peer) => !isCountedOn(peer));
+      if (!hasCopy && failed.some((peer) => isContentFailure(answers.get(peer)))) return;
+      const lacking = asked.filter((peer) => !isResponsive(peer));
       const isLate = lacking.length > 0 && runtime.nowMs() - offer.madeMs >= silentMs;
       if (isLate || asked.length - lacking.length < needed) search?.ask(lacking);
     }
@@ -264,39 +268,41 @@ export function createCopying(context: EditContext): Copying {
       const first = answers.get(confirmed[0] ?? '');
       if (first?.ok && confirmed.length >= needed)
         return { confirmed, withHoles, failed, copy: first.value };
-      while (asked.filter(isCountedOn).length < needed && spares.length > 0)
+      while (asked.filter(isResponsive).length < needed && spares.length > 0)
         add(spares.shift() ?? '');
       if (search) seekStandIns(failed, confirmed.length > 0);
-      const shortfall = shortfallOf(context, answers, asked, holders);
-      const isWaiting = (peer: PeerId): boolean => isCountedOn(peer) && !confirmed.includes(peer);
-      const isHopeless = asked.filter((peer) => !hasFailed(answers.get(peer))).length < needed;
-      if (!goesOn(shortfall.refusal)) return { ...shortfall, isFinal: false };
+      const missing = missingCopiesOf(context, answers, asked, holders);
+      const isWaiting = (peer: PeerId): boolean => isResponsive(peer) && !confirmed.includes(peer);
+      const hasTooFewLeft = asked.filter((peer) => !hasFailed(answers.get(peer))).length < needed;
+      if (!keepWaiting(missing.refusal)) return { ...missing, isFinal: false };
       const expectsMore = granted.length > 0 || search?.isAsking() === true;
-      if (isHopeless && !asked.some(isWaiting) && !expectsMore) return shortfall;
+      if (hasTooFewLeft && !asked.some(isWaiting) && !expectsMore) return missing;
       yield* answered.wait(watchEveryMs);
       answered.clear();
     }
   }
 
   return {
-    gather,
+    replicate,
     inUse: (id) =>
-      new Set([...(streams.get(id)?.links.values() ?? [])].flatMap(({ storing }) => storing ?? [])),
-    isInStep: (id, peer) => streams.get(id)?.inStep.has(peer) ?? false,
+      new Set(
+        [...(streams.get(id)?.progressOf.values() ?? [])].flatMap(({ storing }) => storing ?? []),
+      ),
+    isInSync: (id, peer) => streams.get(id)?.inSync.has(peer) ?? false,
     isClose: (id, peer, base) => {
-      const whole = streams.get(id)?.links.get(peer)?.whole ?? null;
-      return whole !== null && (whole.cid === base || runtime.nowMs() - whole.madeMs < closeMs);
+      const whole = streams.get(id)?.progressOf.get(peer)?.whole ?? null;
+      return whole !== null && (whole.cid === base || runtime.nowMs() - whole.madeMs < recentMs);
     },
-    isFailing: (id, peer) => streams.get(id)?.links.get(peer)?.isFailing ?? false,
+    isFailing: (id, peer) => streams.get(id)?.progressOf.get(peer)?.isFailing ?? false,
     hasAdvanced: (id, sinceMs) =>
-      [...(streams.get(id)?.links.values() ?? [])].some(
+      [...(streams.get(id)?.progressOf.values() ?? [])].some(
         ({ fetched }) => fetched !== null && fetched.grownMs > sinceMs,
       ),
     close: (id) => {
       const stream = streams.get(id);
       streams.delete(id);
       if (stream !== undefined) stream.isClosed = true;
-      return [...(stream?.links.keys() ?? [])];
+      return [...(stream?.progressOf.keys() ?? [])];
     },
   };
 }

@@ -18,23 +18,23 @@ import type { CommandOf, SimpleCommand } from '../../wire/command.ts';
 import { editsMax } from '../../wire/edit-command.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
-import { type AppliedTree, type EditContext, type Holders, settleMs } from './api.ts';
-import type { Copying, Gathered } from './copies.ts';
+import { type AppliedTree, commitMsMin, type EditContext, type Holders } from './api.ts';
+import type { Replicator, StoredCopies } from './copies.ts';
 import { planEntry } from './entry.ts';
-import { place } from './holders.ts';
+import { placeNextState } from './holders.ts';
 import { findHoles, inheritedHoles } from './holes.ts';
 import {
   createQueues,
   decide,
-  end,
+  finish,
   isUndecided,
-  logTimeOf,
+  logTimeoutOf,
+  notify,
   notMade,
+  type PendingEdit,
   type Queue,
   refusalOf,
-  tell,
   unknownOutcome,
-  type Waiting,
 } from './queue.ts';
 import { checkEdit, type Quota } from './rules.ts';
 
@@ -44,9 +44,13 @@ const retry = { firstMs: 100, maxMs: 1000 };
 const namesMax = 1000;
 
 /** After these errors the entry may be committed. */
-const unknownCodes: readonly ErrorCode[] = ['outcome-unknown', 'session-expired', 'internal'];
+const unknownOutcomeCodes: readonly ErrorCode[] = [
+  'outcome-unknown',
+  'session-expired',
+  'internal',
+];
 /** One edit alone may be the cause of these. */
-const ownFaults: readonly string[] = [
+const singleEditCodes: readonly string[] = [
   'bad-request',
   'too-large',
   'not-found',
@@ -57,7 +61,7 @@ const ownFaults: readonly string[] = [
 const noQuorum = notMade('no leader with a majority has answered', 'no-quorum');
 
 /** What the editor remembers of a name between its batches. */
-interface Memory {
+interface EditorState {
   /** The editor's last entry, unless something may have changed the name since. */
   committed: { readonly index: LogIndex; readonly atMs: Ms } | null;
   /** Halved after a failure that one edit may have caused, so that the others get through. */
@@ -71,19 +75,19 @@ interface Memory {
 interface Round {
   readonly name: string;
   readonly queue: Queue;
-  readonly memory: Memory;
-  readonly batch: readonly Waiting[];
+  readonly editorState: EditorState;
+  readonly batch: readonly PendingEdit[];
   readonly base: EditBase;
   readonly leaseIndex: LogIndex;
   /** The edits that the new state has. */
-  readonly accepted: readonly Waiting[];
+  readonly accepted: readonly PendingEdit[];
   /** The refusals of the others. They stand only if the base was current. */
-  readonly refusals: ReadonlyMap<Waiting, Refusal>;
+  readonly refusals: ReadonlyMap<PendingEdit, Refusal>;
   readonly tree: AppliedTree;
 }
 
 /** What an edit was judged by. Other changes of the name's row do not concern it. */
-const termsOf = (record: NameRecord | null): unknown =>
+const preconditionsOf = (record: NameRecord | null): unknown =>
   record && [
     record.versions[0].version,
     record.settings.public,
@@ -93,21 +97,21 @@ const termsOf = (record: NameRecord | null): unknown =>
   ];
 
 /** Ends the edits that the catalog would refuse to claim. */
-function endUnclaimable(batch: readonly Waiting[], base: EditBase): void {
+function endUnclaimable(batch: readonly PendingEdit[], base: EditBase): void {
   const tickets = [...base.tickets];
   const keys = [...base.keys];
-  for (const waiting of batch) {
-    const { edit, ticket } = waiting;
+  for (const pending of batch) {
+    const { edit, ticket } = pending;
     const record = ticket && tickets.shift();
     const used = edit.idempotency && keys.shift();
     if (edit.token !== null && base.revoked.includes(edit.token))
-      end([waiting], notMade(`the API token ${edit.token} was revoked`, 'unauthorized'));
+      finish([pending], notMade(`the API token ${edit.token} was revoked`, 'unauthorized'));
     else if (used?.made && used.requestHash === edit.idempotency?.requestHash)
-      end([waiting], used.made);
+      finish([pending], used.made);
     else if (used)
-      end([waiting], notMade('this idempotency key came with another request', 'conflict'));
+      finish([pending], notMade('this idempotency key came with another request', 'conflict'));
     else if (record && (ticket.since < base.fence.tickets || !isOpen(record, ticket.place)))
-      end([waiting], null);
+      finish([pending], null);
   }
 }
 
@@ -116,11 +120,11 @@ function claimOf(
   cid: CidText,
   version: LogIndex | null,
 ): CommandOf<'edit.claim'> {
-  const passed = Map.groupBy(
+  const forwarded = Map.groupBy(
     accepted.flatMap(({ ticket }) => ticket ?? []),
     ({ id }) => id,
   );
-  const tickets = [...passed].map(([id, all]) => {
+  const tickets = [...forwarded].map(([id, all]) => {
     return { id, since: all[0]?.since ?? 0, places: all.map(({ place }) => place) };
   });
   const keys = accepted.flatMap(({ edit }) => edit.idempotency ?? []);
@@ -129,34 +133,39 @@ function claimOf(
 }
 
 function decideAll({ batch, refusals }: Round, made: EditOutcome): void {
-  for (const waiting of batch) decide(waiting, refusals.get(waiting) ?? made);
+  for (const pending of batch) decide(pending, refusals.get(pending) ?? made);
 }
 
 export function createEditor(
   context: EditContext,
-  copying: Copying,
-): (name: string, edits: readonly Waiting[]) => void {
+  replicator: Replicator,
+): (name: string, edits: readonly PendingEdit[]) => void {
   const { runtime, query } = context;
-  const memories = new Map<string, Memory>();
+  const editorStates = new Map<string, EditorState>();
 
-  function memoryOf(name: string): Memory {
-    const memory = memories.get(name) ?? {
+  function editorStateOf(name: string): EditorState {
+    const editorState = editorStates.get(name) ?? {
       committed: null,
       batchMax: editsMax,
       failures: 0,
       holes: [],
     };
-    if (!memories.has(name) && memories.size >= namesMax) memories.clear();
-    memories.set(name, memory);
-    return memory;
+    if (!editorStates.has(name) && editorStates.size >= namesMax) editorStates.clear();
+    editorStates.set(name, editorState);
+    return editorState;
   }
 
-  function fail(memory: Memory, batch: readonly Waiting[], refusal: Refusal, isOwn: boolean): void {
-    if (isOwn && batch.length > 1) memory.batchMax = Math.ceil(batch.length / 2);
-    else end(batch, refusal);
+  function fail(
+    editorState: EditorState,
+    batch: readonly PendingEdit[],
+    refusal: Refusal,
+    mayBeOneEdit: boolean,
+  ): void {
+    if (mayBeOneEdit && batch.length > 1) editorState.batchMax = Math.ceil(batch.length / 2);
+    else finish(batch, refusal);
   }
 
-  function* readBase(name: string, batch: readonly Waiting[]): Procedure<EditBase> {
+  function* readBase(name: string, batch: readonly PendingEdit[]): Procedure<EditBase> {
     return yield* query('edits.base', {
       name,
       tickets: batch.flatMap(({ ticket }) => ticket ?? []),
@@ -174,24 +183,24 @@ export function createEditor(
     return { quotaBytes, partBytes };
   }
 
-  function* applyTree(name: string, batch: readonly Waiting[], { record }: EditBase) {
-    const refusals = new Map<Waiting, Refusal>();
-    for (const waiting of batch)
+  function* applyTree(name: string, batch: readonly PendingEdit[], { record }: EditBase) {
+    const refusals = new Map<PendingEdit, Refusal>();
+    for (const pending of batch)
       try {
-        checkEdit(name, record, waiting.edit);
+        checkEdit(name, record, pending.edit);
       } catch (thrown) {
-        refusals.set(waiting, refusalOf(thrown));
+        refusals.set(pending, refusalOf(thrown));
       }
-    const allowed = batch.filter((waiting) => !refusals.has(waiting));
+    const allowed = batch.filter((pending) => !refusals.has(pending));
     const base = record?.versions[0].cid ?? null;
     const edits = allowed.map(({ edit }) => edit);
     const quota = yield* quotaOf(record, edits);
     const tree = yield* runtime.call('tree.apply', { name, base, edits, quota });
-    for (const [at, waiting] of allowed.entries()) {
+    for (const [at, pending] of allowed.entries()) {
       const refusal = tree.refusals[at];
-      if (refusal) refusals.set(waiting, refusal);
+      if (refusal) refusals.set(pending, refusal);
     }
-    return { tree, refusals, accepted: batch.filter((waiting) => !refusals.has(waiting)) };
+    return { tree, refusals, accepted: batch.filter((pending) => !refusals.has(pending)) };
   }
 
   /** Returns null if the holders have not stored the DAG. The batch may then be tried again. */
@@ -199,32 +208,33 @@ export function createEditor(
     round: Round,
     dag: Pick<Prepare, 'cid' | 'wantedBy'>,
     holders: Holders,
-  ): Procedure<Gathered | null> {
-    const { name, queue, memory, batch, accepted, tree } = round;
+  ): Procedure<StoredCopies | null> {
+    const { name, queue, editorState, batch, accepted, tree } = round;
     const edits = accepted.map(({ edit }) => edit);
     const blocks = [...edits.flatMap((edit) => edit.blocks), ...tree.blocks];
-    const holes = inheritedHoles(memory.holes, edits);
-    const goesOn = (shortfall: Refusal): boolean => {
-      queue.obstacle = shortfall;
+    const holes = inheritedHoles(editorState.holes, edits);
+    const keepWaiting = (refusal: Refusal): boolean => {
+      queue.timeoutRefusal = refusal;
       return accepted.every(isUndecided);
     };
-    const gathered = yield* copying.gather({
+    const copies = yield* replicator.replicate({
       stream: name,
       request: { ...dag, blocks, ...(holes.length > 0 && { holes }) },
       holders,
-      goesOn,
+      keepWaiting,
     });
-    if ('confirmed' in gathered) {
-      memory.holes = gathered.withHoles.length < gathered.confirmed.length ? [] : holes;
-      return gathered;
+    if ('confirmed' in copies) {
+      editorState.holes = copies.withHoles.length < copies.confirmed.length ? [] : holes;
+      return copies;
     }
-    memory.failures += 1;
-    memory.committed = null;
-    const known = memory.holes;
-    if (gathered.mayLackBlock) memory.holes = yield* findHoles(context, round.base);
-    if (memory.holes.some((hole) => !known.includes(hole))) return null;
-    if (gathered.isFinal) fail(memory, batch, gathered.refusal, true);
-    else if (accepted.every(isUndecided)) yield* runtime.sleep(backoffMs(retry, memory.failures));
+    editorState.failures += 1;
+    editorState.committed = null;
+    const known = editorState.holes;
+    if (copies.mayLackBlock) editorState.holes = yield* findHoles(context, round.base);
+    if (editorState.holes.some((hole) => !known.includes(hole))) return null;
+    if (copies.isFinal) fail(editorState, batch, copies.refusal, true);
+    else if (accepted.every(isUndecided))
+      yield* runtime.sleep(backoffMs(retry, editorState.failures));
     return null;
   }
 
@@ -234,80 +244,80 @@ export function createEditor(
     version: LogIndex | null,
     commands: SimpleCommand[],
   ): Procedure {
-    const { name, queue, memory, batch, accepted } = round;
+    const { name, queue, editorState, batch, accepted } = round;
     // The state has the changes of an edit that was refused meanwhile, or is about to be.
-    const isOver = (one: Waiting): boolean =>
+    const hasExpired = (one: PendingEdit): boolean =>
       !isUndecided(one) || one.deadlineMs <= runtime.nowMs();
-    if (accepted.some(isOver)) return;
-    for (const waiting of batch) waiting.isSent = true;
-    memory.committed = null;
-    queue.obstacle = noQuorum;
+    if (accepted.some(hasExpired)) return;
+    for (const pending of batch) pending.isSent = true;
+    editorState.committed = null;
+    queue.timeoutRefusal = noQuorum;
     const command = {
       type: 'batch' as const,
       commands: [claimOf(round, cid, version), ...commands],
     };
-    const timeoutMs = logTimeOf(runtime, batch);
+    const timeoutMs = logTimeoutOf(runtime, batch);
     const outcome = yield* attempt(runtime.call('propose', { command, timeoutMs }));
     if (!outcome.ok) {
-      const isUnknown = unknownCodes.includes(outcome.error.code);
-      return end(
+      const isUnknown = unknownOutcomeCodes.includes(outcome.error.code);
+      return finish(
         batch,
         isUnknown ? unknownOutcome(outcome.error.message) : refusalOf(outcome.error),
       );
     }
     const result = outcome.value;
     if (!result.ok) {
-      queue.obstacle = notMade(`too many changes of name ${name} came between`, 'overloaded');
-      return end(batch, result.code === 'conflict' ? null : notMade(result.detail, result.code));
+      queue.timeoutRefusal = notMade(`too many changes of name ${name} came between`, 'overloaded');
+      return finish(batch, result.code === 'conflict' ? null : notMade(result.detail, result.code));
     }
     decideAll(round, { cid, version: version ?? result.index, moved: version === null });
-    memory.committed = { index: result.index, atMs: runtime.nowMs() };
-    memory.batchMax = Math.min(editsMax, 2 * memory.batchMax);
-    memory.failures = 0;
+    editorState.committed = { index: result.index, atMs: runtime.nowMs() };
+    editorState.batchMax = Math.min(editsMax, 2 * editorState.batchMax);
+    editorState.failures = 0;
     // The client's next read must see its edit. The edit holds even if this fails.
     if (context.appliedIndex() < result.index)
-      yield* attempt(runtime.call('catalog.catchUp', { timeoutMs: settleMs }));
-    tell(batch);
+      yield* attempt(runtime.call('catalog.catchUp', { timeoutMs: commitMsMin }));
+    notify(batch);
   }
 
   function* move(round: Round, cid: CidText): Procedure {
     const { name, base, leaseIndex, tree } = round;
-    const { policy, holders, allocationOf } = yield* place(context, name, base);
+    const { policy, holders, allocationOf } = yield* placeNextState(context, name, base);
     const storing = store(round, { cid, wantedBy: { name, index: leaseIndex } }, holders);
-    const [gathered, rows] = yield* both(runtime, storing, query('edits.rows', { name, cid }));
-    if (gathered === null) return;
-    if (!isDeepStrictEqual(termsOf(rows.record), termsOf(base.record)))
-      return end(round.batch, null);
-    const { bytesDone: bytes, blocks, lacksOnlyHoles } = gathered.copy;
+    const [copies, rows] = yield* both(runtime, storing, query('edits.rows', { name, cid }));
+    if (copies === null) return;
+    if (!isDeepStrictEqual(preconditionsOf(rows.record), preconditionsOf(base.record)))
+      return finish(round.batch, null);
+    const { bytesDone: bytes, blocks, lacksOnlyHoles } = copies.copy;
     const types = round.accepted.flatMap(({ edit }) => edit.changes.map(({ type }) => type));
     const isDeletion = tree.hasLoss && types.includes('delete');
     const hasRemoval = isDeletion || types.includes('remove') || types.includes('move');
-    const state = {
+    const newState = {
       name,
       cid,
       ...(lacksOnlyHoles ? { bytes: null, blocks: null } : { bytes, blocks }),
       policy,
-      allocation: allocationOf(cid, gathered, copying),
+      allocation: allocationOf(cid, copies, replicator),
       hasLoss: tree.hasLoss,
       hasRemoval,
       isDeletion,
       isNewBucket: round.accepted.some(({ edit }) => edit.bucket === 'new'),
     };
-    const moment = { wallMs: context.wallMs(), isSearchEnabled: context.isSearchEnabled() };
+    const entryContext = { wallMs: context.wallMs(), isSearchEnabled: context.isSearchEnabled() };
     yield* commit(
       round,
       cid,
       null,
-      planEntry(state, rows, { ...moment, inUse: copying.inUse(name) }),
+      planEntry(newState, rows, { ...entryContext, inUse: replicator.inUse(name) }),
     );
   }
 
   /** The state stays. A put still promises `min` whole copies, and mends its file on them. */
-  function* stay(round: Round, record: NameRecord): Procedure {
+  function* confirmUnchanged(round: Round, record: NameRecord): Procedure {
     const { name, base, accepted } = round;
     const [{ cid, version }] = record.versions;
     if (accepted.some(({ edit }) => edit.changes.some(({ type }) => type === 'put'))) {
-      const { holders } = yield* place(context, name, base);
+      const { holders } = yield* placeNextState(context, name, base);
       if ((yield* store(round, { cid, wantedBy: { upload: name, forMs: 0 } }, holders)) === null)
         return;
     }
@@ -316,60 +326,61 @@ export function createEditor(
       const { versions, settings } = record;
       return yield* commit(round, cid, version, writeName(name, record, { versions, settings }));
     }
-    round.memory.failures = 0;
+    round.editorState.failures = 0;
     decideAll(round, { cid, version, moved: false });
-    tell(round.batch);
+    notify(round.batch);
   }
 
   function* tryBatch(
     name: string,
     queue: Queue,
-    memory: Memory,
-    taken: readonly Waiting[],
+    editorState: EditorState,
+    taken: readonly PendingEdit[],
   ): Procedure {
-    const { committed } = memory;
-    const isExpected =
+    const { committed } = editorState;
+    const isBaseCurrent =
       committed !== null &&
       committed.index <= context.appliedIndex() &&
       runtime.nowMs() - committed.atMs < currentForMs;
-    if (!isExpected) {
-      if (memory.failures === 0) queue.obstacle = noQuorum;
-      yield* runtime.call('catalog.catchUp', { timeoutMs: logTimeOf(runtime, taken) });
+    if (!isBaseCurrent) {
+      if (editorState.failures === 0) queue.timeoutRefusal = noQuorum;
+      yield* runtime.call('catalog.catchUp', { timeoutMs: logTimeoutOf(runtime, taken) });
     }
     const appliedIndex = context.appliedIndex();
     const base = yield* readBase(name, taken);
     endUnclaimable(taken, base);
     const batch = taken.filter(isUndecided);
     if (batch.length === 0) return;
-    if (memory.failures === 0)
-      queue.obstacle = notMade(`the folders of ${name} were not read in time`);
+    if (editorState.failures === 0)
+      queue.timeoutRefusal = notMade(`the folders of ${name} were not read in time`);
     const { record, fence } = base;
     const leaseIndex = Math.max(appliedIndex, record?.rowVersion ?? 0, fence.leases);
     const round = {
       name,
       queue,
-      memory,
+      editorState,
       batch,
       base,
       leaseIndex,
       ...(yield* applyTree(name, batch, base)),
     };
     if (round.tree.root !== null) return yield* move(round, round.tree.root);
-    if (isExpected) memory.committed = null;
-    else if (record !== null) yield* stay(round, record);
-    else for (const [waiting, refusal] of round.refusals) end([waiting], refusal);
+    if (isBaseCurrent) editorState.committed = null;
+    else if (record !== null) yield* confirmUnchanged(round, record);
+    else for (const [pending, refusal] of round.refusals) finish([pending], refusal);
   }
 
   function* work(name: string, queue: Queue): Procedure {
-    const memory = memoryOf(name);
-    const wasExpected = memory.committed !== null;
-    const batch = queue.batch(memory.batchMax);
-    const outcome = yield* attempt(tryBatch(name, queue, memory, batch));
+    const editorState = editorStateOf(name);
+    const wasBaseAssumed = editorState.committed !== null;
+    const batch = queue.batch(editorState.batchMax);
+    const outcome = yield* attempt(tryBatch(name, queue, editorState, batch));
     if (outcome.ok) return;
-    memory.committed = null;
+    editorState.committed = null;
     // The failure may come from a base that is no longer current.
-    if (wasExpected && outcome.error.code !== 'no-quorum') return;
-    fail(memory, batch, refusalOf(outcome.error), ownFaults.includes(outcome.error.code));
+    if (wasBaseAssumed && outcome.error.code !== 'no-quorum') return;
+    const mayBeOneEdit = singleEditCodes.includes(outcome.error.code);
+    fail(editorState, batch, refusalOf(outcome.error), mayBeOneEdit);
   }
 
   return createQueues(runtime, work);

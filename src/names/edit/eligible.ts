@@ -7,7 +7,7 @@ import { isStoring } from '../../replication/plan/observed.ts';
 import { matches, type Tagged, type Tags } from '../../wire/pin-rule.ts';
 import type { EditView } from './api.ts';
 
-export interface Situation {
+export interface PlacementInput {
   readonly name: string;
   readonly policy: NamePolicy;
   /** The pin of the name's current version. */
@@ -33,7 +33,7 @@ function withoutDrained(
   members: readonly Member[],
   needed: number,
   { isReachable }: Fleet,
-  { drained, pin }: Situation,
+  { drained, pin }: PlacementInput,
 ): Member[] {
   const staying = members.filter(({ peerId }) => !drained.includes(peerId));
   const holders = members.filter(
@@ -43,15 +43,15 @@ function withoutDrained(
   return [...staying, ...holders.slice(0, Math.max(0, needed - staying.length))];
 }
 
-export function eligibleOf(fleet: Fleet, situation: Situation): Eligible {
-  const { policy, tags } = situation;
+export function eligibleOf(fleet: Fleet, input: PlacementInput): Eligible {
+  const { policy, tags } = input;
   const storing = fleet.members().filter(({ role }) => isStoring(role));
   const needed = copiesNeeded(policy.min, storing.length);
   const tagged = storing.map((member) => ({ ...member, tags: tags[member.peerId] ?? {} }));
   const matching = tagged.filter((member) => matches(policy.on, member));
   return {
     needed,
-    usable: withoutDrained(matching, needed, fleet, situation),
+    usable: withoutDrained(matching, needed, fleet, input),
     outside: tagged.filter((member) => !matching.includes(member)).map(({ peerId }) => peerId),
   };
 }

@@ -17,7 +17,7 @@ import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { pinKindOf } from '../../wire/pin-kind.ts';
 import { checkNameCount, checkVersionCount, holdCommands } from './rules.ts';
-import { beforeEdit, planFold } from './runs.ts';
+import { beforeEdit, planCompaction } from './runs.ts';
 
 /** S3 clients expect the space of what they overwrite or delete to come back. */
 const bucketSettings = { ...settingsDefault, keepForMs: 30 * 86_400_000 };
@@ -41,7 +41,7 @@ export interface NewState {
   readonly isNewBucket?: boolean;
 }
 
-export interface Moment {
+export interface EntryContext {
   readonly wallMs: Ms;
   readonly isSearchEnabled: boolean;
   /** The states that a slow holder is still storing. */
@@ -63,10 +63,10 @@ function pinCommands(
 }
 
 /** Throws if the name may not get this state. */
-export function planEntry(state: NewState, rows: EditRows, moment: Moment): SimpleCommand[] {
+export function planEntry(state: NewState, rows: EditRows, context: EntryContext): SimpleCommand[] {
   const { name, cid, policy, hasLoss, isDeletion = false } = state;
   const { record, holds, indexing } = rows;
-  const { wallMs, isSearchEnabled, inUse } = moment;
+  const { wallMs, isSearchEnabled, inUse } = context;
   if (record === null) checkNameCount(rows.names);
   const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, isDeletion, wallMs });
   // A bucket, and a name that was synced without search, stay out of it until they are asked for.
@@ -75,30 +75,30 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   // Within a run, the leader asks for one state at a time.
   const isBehind = older.some(({ edit }, at) => edit === 'passed' && indexing[at] === 'waiting');
   const awaitsIndexing = wantsIndex && (isBehind || older[0]?.edit === 'passed');
-  const isLending = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;
+  const servesPreviousFiles = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;
   const newest: NewVersion = {
     cid,
     edit: 'last',
     ...(isDeletion && { isDeletion }),
-    ...(isLending && !state.hasRemoval && { keepsPreviousFiles: true }),
+    ...(servesPreviousFiles && !state.hasRemoval && { keepsPreviousFiles: true }),
   };
   const indexingOf = (wanted: CidText) => {
     if (wanted === cid && wantsIndex && !awaitsIndexing) return 'waiting';
     return indexing[older.findIndex((one) => one.cid === wanted)] ?? 'none';
   };
-  const { released } = planFold(
+  const { released } = planCompaction(
     [
       { ...newest, ...(awaitsIndexing && { awaitsIndexing }), version: Infinity, atMs: wallMs },
       ...older,
     ],
     indexingOf,
   );
-  const stays = (one: NameVersion): boolean =>
+  const isRetained = (one: NameVersion): boolean =>
     !released.has(one.version) || inUse.has(one.cid) || !holds.some((held) => held.cid === one.cid);
-  const staying = older.filter(stays);
+  const retained = older.filter(isRetained);
   // The leader looks only at names that have a passed state.
-  const isDeferred = awaitsIndexing && staying.some(({ edit }) => edit === 'passed');
-  const versions = [{ ...newest, ...(isDeferred && { awaitsIndexing }) }, ...staying];
+  const isDeferred = awaitsIndexing && retained.some(({ edit }) => edit === 'passed');
+  const versions = [{ ...newest, ...(isDeferred && { awaitsIndexing }) }, ...retained];
   checkVersionCount(name, versions.length - 1, true);
   const kept = new Set(versions.map((one) => one.cid));
   const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));

@@ -5,17 +5,17 @@
 import { chooseByScore, scoreOf } from '../../replication/plan/placement.ts';
 import type { Taker } from '../../wire/node-message.ts';
 import type { Holders } from './api.ts';
-import { eligibleOf, type Fleet, type Situation } from './eligible.ts';
+import { eligibleOf, type Fleet, type PlacementInput } from './eligible.ts';
 
 /** The further nodes that are tried if holders fail. */
 const sparesMax = 4;
 
 export function chooseHolders(
   fleet: Fleet,
-  situation: Situation & { readonly takers: readonly Taker[] },
+  input: PlacementInput & { readonly takers: readonly Taker[] },
 ): Holders {
-  const { name, policy, pin, takers } = situation;
-  const { needed, usable } = eligibleOf(fleet, situation);
+  const { name, policy, pin, takers } = input;
+  const { needed, usable } = eligibleOf(fleet, input);
   const allowed = new Map(usable.map((member) => [member.peerId, member]));
   const present = (pin?.allocation.peers ?? []).filter((peer) => allowed.has(peer));
   const fitting = takers.flatMap((taker) => {

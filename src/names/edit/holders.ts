@@ -11,22 +11,22 @@ import { firstAllocation } from '../../replication/plan/first-allocation.ts';
 import { stayingPeersOf } from '../../replication/plan/name-copies.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { EditContext, Holders } from './api.ts';
-import type { Copying, Gathered } from './copies.ts';
-import { eligibleOf, type Situation } from './eligible.ts';
+import type { Replicator, StoredCopies } from './copies.ts';
+import { eligibleOf, type PlacementInput } from './eligible.ts';
 import { chooseHolders } from './first-holders.ts';
 
 const standInsTimeoutMs: Ms = 3000;
 
-export interface Placed {
+export interface Placement {
   readonly policy: NamePolicy;
   readonly holders: Holders;
   /** The command that allocates the stored state. */
-  allocationOf(cid: CidText, gathered: Gathered, copying: Copying): SimpleCommand;
+  allocationOf(cid: CidText, copies: StoredCopies, replicator: Replicator): SimpleCommand;
 }
 
-function byAllocation(context: EditContext, situation: Situation, pin: PinRecord): Placed {
-  const { name, policy, drained } = situation;
-  const { needed, usable, outside } = eligibleOf(context, situation);
+function byAllocation(context: EditContext, input: PlacementInput, pin: PinRecord): Placement {
+  const { name, policy, drained } = input;
+  const { needed, usable, outside } = eligibleOf(context, input);
   const isUsable = (peer: PeerId): boolean => usable.some(({ peerId }) => peerId === peer);
   const { peers } = pin.allocation;
   const staying = stayingPeersOf(pin).filter((peer) => !outside.includes(peer));
@@ -45,7 +45,7 @@ function byAllocation(context: EditContext, situation: Situation, pin: PinRecord
   return {
     policy,
     holders: { needed, chosen: staying.filter(isUsable), uncounted, standIns },
-    allocationOf: (cid, { confirmed, withHoles }, copying) => {
+    allocationOf: (cid, { confirmed, withHoles }, replicator) => {
       const slower = staying.filter((peer) => !confirmed.includes(peer));
       return {
         type: 'allocation.advance',
@@ -53,40 +53,44 @@ function byAllocation(context: EditContext, situation: Situation, pin: PinRecord
         cid,
         stored: [...confirmed],
         ...(withHoles.length > 0 && { withHoles: [...withHoles] }),
-        close: slower.filter((peer) => copying.isClose(name, peer, pin.cid)),
-        failing: slower.filter((peer) => copying.isFailing(name, peer)),
+        close: slower.filter((peer) => replicator.isClose(name, peer, pin.cid)),
+        failing: slower.filter((peer) => replicator.isFailing(name, peer)),
         outside: peers.filter((peer) => outside.includes(peer)),
       };
     },
   };
 }
 
-function* byTakers(context: EditContext, situation: Situation): Procedure<Placed> {
-  const { name, policy, pin } = situation;
+function* byTakers(context: EditContext, input: PlacementInput): Procedure<Placement> {
+  const { name, policy, pin } = input;
   const { term, takers } = yield* context.runtime.call('takers', null);
-  const holders = chooseHolders(context, { ...situation, takers });
+  const holders = chooseHolders(context, { ...input, takers });
   const { chosen, leaving = [] } = holders;
   const before = pin?.allocation.peers ?? [];
   return {
     policy,
     holders,
-    allocationOf: (cid, { confirmed, failed }, copying) => {
+    allocationOf: (cid, { confirmed, failed }, replicator) => {
       const kept = chosen.filter((peer) => before.includes(peer) || !failed.includes(peer));
-      const isInStep = chosen.every((peer) => copying.isInStep(name, peer));
-      const peers = new Set([...confirmed, ...kept, ...(isInStep ? [] : leaving)]);
+      const isInSync = chosen.every((peer) => replicator.isInSync(name, peer));
+      const peers = new Set([...confirmed, ...kept, ...(isInSync ? [] : leaving)]);
       return { ...firstAllocation(cid, [...peers], term), reason: 'edit', isAwaited: true };
     },
   };
 }
 
-export function* place(context: EditContext, name: string, base: EditBase): Procedure<Placed> {
+export function* placeNextState(
+  context: EditContext,
+  name: string,
+  base: EditBase,
+): Procedure<Placement> {
   const { record, pin, stopping } = base;
   const policy = policyOf(record, pin, context.copiesDefault());
   const tags = policy.on.length === 0 ? {} : yield* context.query('nodes.tags', {});
   const isPlaced = context.hasFeature('name-allocations');
   const isStopping = isPlaced && stopping !== null && context.wallMs() < stopping.expiresAtMs;
   const drained = isStopping ? [...base.drained, stopping.peer] : base.drained;
-  const situation = { name, policy, pin, tags, drained };
-  if (isPlaced && pin !== null) return byAllocation(context, situation, pin);
-  return yield* byTakers(context, situation);
+  const input = { name, policy, pin, tags, drained };
+  if (isPlaced && pin !== null) return byAllocation(context, input, pin);
+  return yield* byTakers(context, input);
 }

@@ -1,4 +1,4 @@
-/** Wires the door, the editor and the uploads into one step machine. */
+/** Wires the forwarder, the editor and the uploads into one step machine. */
 import { catalogQueryOf } from '../../replication/machine/catalog-calls.ts';
 import { createRuntime, type Procedure } from '../../replication/machine/runtime.ts';
 import type { Take, Taken } from '../../wire/edit-protocol.ts';
@@ -10,26 +10,26 @@ import type {
   EditServices,
   EditView,
 } from './api.ts';
-import { createCopying } from './copies.ts';
+import { createReplicator } from './copies.ts';
 import { createEditor } from './editor.ts';
-import { createDoor } from './forwarder.ts';
-import { outcomeOf, waitingFor } from './queue.ts';
+import { createForwarder } from './forwarder.ts';
+import { createPendingEdit, outcomeOf } from './queue.ts';
 import { createUploads } from './uploads.ts';
 
 export function createEditMachine(view: EditView): EditMachine {
   const { runtime, machineOf } = createRuntime<EditCalls>();
   const context: EditContext = { ...view, runtime, query: catalogQueryOf(runtime) };
-  const copying = createCopying(context);
-  const editHere = createEditor(context, copying);
-  const uploads = createUploads(context, copying);
+  const replicator = createReplicator(context);
+  const editHere = createEditor(context, replicator);
+  const uploads = createUploads(context, replicator);
 
   function* take({ name, ticket, edits }: Take): Procedure<Taken> {
     const batch = edits.map(({ edit, withinMs }, at) => {
       const deadlineMs = runtime.nowMs() + withinMs;
-      return waitingFor(runtime, { edit, ticket: { ...ticket, place: at }, deadlineMs });
+      return createPendingEdit(runtime, { edit, ticket: { ...ticket, place: at }, deadlineMs });
     });
     editHere(name, batch);
-    yield* runtime.all(batch.map((waiting) => outcomeOf(runtime, waiting)));
+    yield* runtime.all(batch.map((pending) => outcomeOf(runtime, pending)));
     return { outcomes: batch.map(({ outcome = null }) => outcome) };
   }
 
@@ -39,7 +39,7 @@ export function createEditMachine(view: EditView): EditMachine {
     // No safety of an edit rests on a time.
     onSuspended: () => undefined,
     services: {
-      edit: createDoor(context, editHere),
+      edit: createForwarder(context, editHere),
       take,
       spread: uploads.spread,
     },

@@ -8,19 +8,19 @@ import { ProblemError } from '../../base/problem-error.ts';
 import type { Procedure, Scheduler, Signal } from '../../replication/machine/runtime.ts';
 import { editsMax, type Ticket } from '../../wire/edit-command.ts';
 import { changesMax, type Edit, type EditOutcome, type Refusal } from '../../wire/edit-message.ts';
-import type { SignedEdit } from '../../wire/edit-protocol.ts';
-import { logMsMax, settleMs } from './api.ts';
+import type { AttributedEdit } from '../../wire/edit-protocol.ts';
+import { commitMsMin, logMsMax } from './api.ts';
 
 export const batchBytesMax = 2 * 1024 * 1024;
 export const batchChangesMax = 2 * changesMax;
 const lingerMsMax: Ms = 50;
 /** An edit that was sent on gets its own answer a moment before this wait for it ends. */
-const overtimeMs: Ms = settleMs + 500;
+const overtimeMs: Ms = commitMsMin + 500;
 
-export interface Waiting {
-  readonly edit: SignedEdit;
+export interface PendingEdit {
+  readonly edit: AttributedEdit;
   readonly bytes: number;
-  /** Set if another door has passed it. */
+  /** Set if another forwarder has passed it. */
   readonly ticket: (Ticket & { readonly place: number }) | null;
   readonly deadlineMs: Ms;
   /** The edit is in a proposal or with another editor, and may take effect. */
@@ -28,7 +28,7 @@ export interface Waiting {
   /** null: it has not been made and never will be, but may be tried anew. */
   outcome?: EditOutcome | null;
   /** What keeps it waiting, as the refusal that it gets when its time is up. */
-  obstacle: () => Refusal;
+  timeoutRefusal: () => Refusal;
   readonly decided: Signal;
 }
 
@@ -54,43 +54,52 @@ export const unknownOutcome = (why: string): Refusal => ({
 
 export const outOfTime = notMade('its time was up before its turn came', 'timeout');
 
-export function waitingFor(
+export function createPendingEdit(
   scheduler: Scheduler,
-  given: Pick<Waiting, 'edit' | 'ticket' | 'deadlineMs'>,
-): Waiting {
+  given: Pick<PendingEdit, 'edit' | 'ticket' | 'deadlineMs'>,
+): PendingEdit {
   const bytes = bytesOfEdit(given.edit);
-  return { ...given, bytes, isSent: false, obstacle: () => outOfTime, decided: scheduler.signal() };
+  return {
+    ...given,
+    bytes,
+    isSent: false,
+    timeoutRefusal: () => outOfTime,
+    decided: scheduler.signal(),
+  };
 }
 
-export const isUndecided = ({ outcome }: Waiting): boolean => outcome === undefined;
+export const isUndecided = ({ outcome }: PendingEdit): boolean => outcome === undefined;
 
-/** The first outcome stands. The caller hears of it with `tell`. */
-export function decide(waiting: Waiting, outcome: EditOutcome | null): void {
-  if (isUndecided(waiting)) waiting.outcome = outcome;
+/** The first outcome stands. The caller hears of it with `notify`. */
+export function decide(pending: PendingEdit, outcome: EditOutcome | null): void {
+  if (isUndecided(pending)) pending.outcome = outcome;
 }
 
-export function tell(batch: readonly Waiting[]): void {
+export function notify(batch: readonly PendingEdit[]): void {
   for (const { decided } of batch) decided.raise();
 }
 
-export function end(batch: readonly Waiting[], outcome: EditOutcome | null): void {
-  for (const waiting of batch) decide(waiting, outcome);
-  tell(batch);
+export function finish(batch: readonly PendingEdit[], outcome: EditOutcome | null): void {
+  for (const pending of batch) decide(pending, outcome);
+  notify(batch);
 }
 
-export function* outcomeOf(scheduler: Scheduler, waiting: Waiting): Procedure<EditOutcome | null> {
-  const { decided, deadlineMs } = waiting;
+export function* outcomeOf(
+  scheduler: Scheduler,
+  pending: PendingEdit,
+): Procedure<EditOutcome | null> {
+  const { decided, deadlineMs } = pending;
   yield* decided.wait(deadlineMs - scheduler.nowMs());
-  if (!waiting.isSent) decide(waiting, waiting.obstacle());
+  if (!pending.isSent) decide(pending, pending.timeoutRefusal());
   else yield* decided.wait(overtimeMs);
-  decide(waiting, unknownOutcome('no majority has answered in time'));
-  return waiting.outcome ?? null;
+  decide(pending, unknownOutcome('no majority has answered in time'));
+  return pending.outcome ?? null;
 }
 
 /** How long a call to the log may take for these edits. */
-export function logTimeOf(scheduler: Scheduler, batch: readonly Waiting[]): Ms {
+export function logTimeoutOf(scheduler: Scheduler, batch: readonly PendingEdit[]): Ms {
   const leftMs = Math.max(...batch.map(({ deadlineMs }) => deadlineMs)) - scheduler.nowMs();
-  return Math.min(logMsMax, Math.max(settleMs, leftMs));
+  return Math.min(logMsMax, Math.max(commitMsMin, leftMs));
 }
 
 /** One name's waiting edits, as the procedure that works them off sees them. */
@@ -100,21 +109,21 @@ export interface Queue {
    * decided or released. An edit that expects a version must see it unchanged, so it begins a
    * batch.
    */
-  batch(count?: number): Waiting[];
+  batch(count?: number): PendingEdit[];
   /** Takes all edits out of the queue. */
-  release(): Waiting[];
+  release(): PendingEdit[];
   /** What the edits of this queue are refused with if their time ends now. */
-  obstacle: Refusal;
+  timeoutRefusal: Refusal;
 }
 
-function createQueue(list: Waiting[], scheduler: Scheduler): Queue {
+function createQueue(list: PendingEdit[], scheduler: Scheduler): Queue {
   const queue: Queue = {
-    obstacle: outOfTime,
+    timeoutRefusal: outOfTime,
     release: () => list.splice(0).filter(isUndecided),
     batch: (count = editsMax) => {
       // After a freeze, this may run before the timers that end these edits.
       const late = list.filter(({ deadlineMs }) => deadlineMs <= scheduler.nowMs());
-      end(late, queue.obstacle);
+      finish(late, queue.timeoutRefusal);
       list.splice(0, list.length, ...list.filter(isUndecided));
       const keys = new Set<string | undefined>();
       let bytes = 0;
@@ -135,7 +144,7 @@ function createQueue(list: Waiting[], scheduler: Scheduler): Queue {
 }
 
 interface Running {
-  readonly list: Waiting[];
+  readonly list: PendingEdit[];
   readonly queue: Queue;
   readonly grown: Signal;
 }
@@ -144,7 +153,7 @@ interface Running {
 export function createQueues(
   scheduler: Scheduler,
   work: (name: string, queue: Queue) => Procedure,
-): (name: string, edits: readonly Waiting[]) => void {
+): (name: string, edits: readonly PendingEdit[]) => void {
   const queues = new Map<string, Running>();
 
   /**
@@ -160,7 +169,7 @@ export function createQueues(
     }
   }
 
-  function* workOff(name: string, running: Running): Procedure {
+  function* drain(name: string, running: Running): Procedure {
     try {
       while (running.queue.batch(1).length > 0) {
         const begunMs = scheduler.nowMs();
@@ -173,16 +182,16 @@ export function createQueues(
   }
 
   function start(name: string): Running {
-    const list: Waiting[] = [];
+    const list: PendingEdit[] = [];
     const running = { list, queue: createQueue(list, scheduler), grown: scheduler.signal() };
     queues.set(name, running);
-    scheduler.spawn(`the edits of ${name} have stopped`, workOff(name, running));
+    scheduler.spawn(`the edits of ${name} have stopped`, drain(name, running));
     return running;
   }
 
   return (name, edits) => {
     const { list, queue, grown } = queues.get(name) ?? start(name);
-    for (const waiting of edits) waiting.obstacle = () => queue.obstacle;
+    for (const pending of edits) pending.timeoutRefusal = () => queue.timeoutRefusal;
     list.push(...edits);
     grown.raise();
   };

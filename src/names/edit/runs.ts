@@ -37,7 +37,7 @@ export function beforeEdit(
 }
 
 /** A version with its copies on the holders that answer. */
-export interface Held {
+export interface VersionCopies {
   readonly version: LogIndex;
   readonly copies: readonly { readonly peerId: PeerId; readonly verified: boolean | null }[];
 }
@@ -47,10 +47,10 @@ export interface Held {
  * that it has, and the next one. Otherwise every state would go before it had fetched it, and it
  * would walk the whole tree again for the next.
  */
-export function versionsInUse(held: readonly Held[]): Set<LogIndex> {
-  const slow = held[0]?.copies.filter(({ verified }) => !verified) ?? [];
+export function versionsInUse(versions: readonly VersionCopies[]): Set<LogIndex> {
+  const slow = versions[0]?.copies.filter(({ verified }) => !verified) ?? [];
   const inUse = slow.flatMap(({ peerId }) => {
-    const own = held.flatMap(({ version, copies }) =>
+    const own = versions.flatMap(({ version, copies }) =>
       copies
         .filter((copy) => copy.peerId === peerId)
         .map(({ verified }) => ({ version, verified })),
@@ -61,7 +61,7 @@ export function versionsInUse(held: readonly Held[]): Set<LogIndex> {
   return new Set(inUse.map(({ version }) => version));
 }
 
-export interface Fold {
+export interface Compaction {
   readonly released: ReadonlySet<LogIndex>;
   /** Whether the newest version is now to be indexed. */
   readonly indexesNewest: boolean;
@@ -71,14 +71,17 @@ export interface Fold {
  * Which states can go. Search needs those that it is working on, and the newest one that it has
  * indexed: the next is indexed as a difference from that. It gets one state of a run at a time.
  */
-export function planFold(versions: Versions, indexingOf: (cid: CidText) => Indexing): Fold {
+export function planCompaction(
+  versions: Versions,
+  indexingOf: (cid: CidText) => Indexing,
+): Compaction {
   const [newest] = versions;
   const passed = versions.filter(({ edit }) => edit === 'passed');
   const waiting = passed.filter(({ cid }) => indexingOf(cid) === 'waiting');
   const isIndexed = versions.some(({ cid }) => indexingOf(cid) !== 'none');
   const isDue = newest.awaitsIndexing === true && isIndexed;
-  const isComing = isDue || indexingOf(newest.cid) === 'waiting';
-  const searched = isComing && versions.find(({ cid }) => indexingOf(cid) === 'done');
+  const isIndexingPending = isDue || indexingOf(newest.cid) === 'waiting';
+  const searched = isIndexingPending && versions.find(({ cid }) => indexingOf(cid) === 'done');
   const needless = passed.filter((one) => one !== searched && !waiting.includes(one));
   const oldSteps = versions.filter(({ edit }) => edit === 'step').slice(stepsMax);
   return {

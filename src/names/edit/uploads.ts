@@ -9,11 +9,11 @@ import type { Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
 import type { EditContext, Upload } from './api.ts';
-import { type Copying, silentMs } from './copies.ts';
-import { place } from './holders.ts';
+import { type Replicator, silentMs } from './copies.ts';
+import { placeNextState } from './holders.ts';
 
 const retryMs: Ms = 500;
-/** If the door dies, the lease of an upload ends this long after its own time. */
+/** If the forwarder dies, the lease of an upload ends this long after its own time. */
 export const uploadMarginMs: Ms = 60_000;
 const renewMs: Ms = uploadMarginMs / 3;
 
@@ -22,7 +22,7 @@ export interface Uploads {
   end(id: string): void;
 }
 
-export function createUploads(context: EditContext, copying: Copying): Uploads {
+export function createUploads(context: EditContext, replicator: Replicator): Uploads {
   const { runtime, query, self } = context;
   const running = new Map<string, CidText>();
 
@@ -39,37 +39,41 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
   function* spread(upload: Upload): Procedure<null> {
     const { id, name, cid, withinMs, isLeasedHere, blocks = [] } = upload;
     let deadlineMs = runtime.nowMs() + withinMs;
-    const goesOn = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
+    const keepWaiting = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
     let earlier: Refusal | null = null;
     running.set(id, cid);
     for (;;) {
-      const { holders } = yield* place(context, name, yield* query('edits.base', { name }));
+      const { holders } = yield* placeNextState(
+        context,
+        name,
+        yield* query('edits.base', { name }),
+      );
       if (!running.has(id)) throw new AgentError('stopped', 'the upload has ended');
       const begunMs = runtime.nowMs();
-      const gathered = yield* copying.gather({
+      const copies = yield* replicator.replicate({
         stream: id,
         request: { ...request, blocks },
         holders,
-        goesOn,
+        keepWaiting,
       });
-      if ('confirmed' in gathered) {
-        for (const to of new Set([...gathered.confirmed, ...(isLeasedHere ? [self] : [])]))
+      if ('confirmed' in copies) {
+        for (const to of new Set([...copies.confirmed, ...(isLeasedHere ? [self] : [])]))
           runtime.spawn('the lease of an upload was not renewed', renew(id, request, to));
         return null;
       }
       // A try that the deadline has cut short knows nothing of the holders.
-      const isCut = !goesOn() && runtime.nowMs() - begunMs < silentMs;
-      const refusal: Refusal = (isCut && earlier) || gathered.refusal;
+      const isCut = !keepWaiting() && runtime.nowMs() - begunMs < silentMs;
+      const refusal: Refusal = (isCut && earlier) || copies.refusal;
       const { code, message } = refusal;
       earlier = refusal;
-      if (!goesOn() && running.has(id) && copying.hasAdvanced(id, deadlineMs - withinMs)) {
+      if (!keepWaiting() && running.has(id) && replicator.hasAdvanced(id, deadlineMs - withinMs)) {
         deadlineMs = runtime.nowMs() + withinMs;
         // The next round renews the holders' leases.
         if (isLeasedHere)
           yield* runtime.call('prepare', { to: self, request, timeoutMs: withinMs });
       }
-      if (gathered.isFinal || !goesOn()) throw new AgentError(errorCodeOf(code), message);
+      if (copies.isFinal || !keepWaiting()) throw new AgentError(errorCodeOf(code), message);
       yield* runtime.sleep(Math.min(retryMs, deadlineMs - runtime.nowMs()));
     }
   }
@@ -78,7 +82,7 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
     const cid = running.get(id);
     if (cid === undefined) return;
     running.delete(id);
-    for (const to of new Set([self, ...copying.close(id)])) {
+    for (const to of new Set([self, ...replicator.close(id)])) {
       // A holder that misses this keeps the copy until the lease ends.
       const call = attempt(runtime.call('endUpload', { to, request: { cid, upload: id } }));
       runtime.spawn('the end of an upload was not sent', call);

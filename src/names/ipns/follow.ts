@@ -44,8 +44,8 @@ async function newestRecord(sources: Sources, id: string) {
     .flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
     .map((record) => ({ ...record, id, sequence: `${record.sequence}` }));
   if (valid.length > 0) return valid.reduce((best, one) => (isOlder(best, one) ? one : best));
-  const whys = answers.flatMap((one) => (one.status === 'rejected' ? errorText(one.reason) : []));
-  throw new AgentError('unavailable', `no valid record of ${id}: ${whys.join('; ')}`);
+  const errors = answers.flatMap((one) => (one.status === 'rejected' ? errorText(one.reason) : []));
+  throw new AgentError('unavailable', `no valid record of ${id}: ${errors.join('; ')}`);
 }
 
 /** Of several links the first in alphabetical order counts, as the DNSLink spec says. */
@@ -91,7 +91,11 @@ async function resolve(sources: Sources, source: string) {
 }
 
 /** Throws `conflict` if a record is older than one that was followed. */
-function advanced(before: Follow | null, source: string, seen: readonly SeenRecord[]): Follow {
+function nextFollowState(
+  before: Follow | null,
+  source: string,
+  seen: readonly SeenRecord[],
+): Follow {
   const earlier = before?.seen ?? [];
   for (const record of seen) {
     const known = earlier.find(({ id }) => id === record.id);
@@ -117,7 +121,7 @@ export async function followName(
   const { cid, seen } = await resolve(sources, source);
   function follow(old: NameRecord | null): Follow {
     check(old);
-    return advanced(old?.settings.follow ?? null, source, seen);
+    return nextFollowState(old?.settings.follow ?? null, source, seen);
   }
   return moveName(deps, { ...change, follow }, { cid });
 }

@@ -21,8 +21,8 @@ import { putRecord, type Sources } from './sources.ts';
 /** How long a name is left alone after a failure, and after a check of what it follows. */
 const pauseMs: Ms = 60_000;
 /** The DHT forgets a record after 48 hours, and its nodes come and go. */
-const handAgainMs: Ms = 4 * 3_600_000;
-const asksAtOnce = 8;
+const republishMs: Ms = 4 * 3_600_000;
+const requestsAtOnce = 8;
 
 export interface UpkeepOptions {
   readonly sources: Sources;
@@ -32,7 +32,7 @@ export interface UpkeepOptions {
 }
 
 /** One round of each task. */
-export type NameUpkeep = Readonly<Record<'sign' | 'hand' | 'follow', () => Promise<void>>>;
+export type NameUpkeep = Readonly<Record<'sign' | 'putToKubo' | 'follow', () => Promise<void>>>;
 
 /** The keys that are left alone, each for its own time. */
 const createPauses = (): LRUCache<string, true> =>
@@ -41,8 +41,8 @@ const createPauses = (): LRUCache<string, true> =>
 export function createNameUpkeep(deps: NameDeps, options: UpkeepOptions): NameUpkeep {
   const { sources, stop, onFailure } = options;
   const timeoutMs = timeoutMsDefault;
-  const paused = { sign: createPauses(), hand: createPauses(), follow: createPauses() };
-  const asks = createSemaphore(asksAtOnce);
+  const paused = { sign: createPauses(), putToKubo: createPauses(), follow: createPauses() };
+  const requests = createSemaphore(requestsAtOnce);
   let listed = { appliedIndex: -1, names: [] as NameRecord[] };
 
   async function allNames(): Promise<NameRecord[]> {
@@ -71,17 +71,17 @@ export function createNameUpkeep(deps: NameDeps, options: UpkeepOptions): NameUp
     }
   }
 
-  async function hand(): Promise<void> {
+  async function putToKubo(): Promise<void> {
     const kubo = runningKubo(deps);
     if (kubo === null) return;
     const records = (await allNames()).flatMap((name) => currentRecordOf(name, Date.now()) ?? []);
     const put = ({ id, base64 }: (typeof records)[number]): Promise<unknown> =>
       putRecord(kubo, id, Buffer.from(base64, 'base64'), stop).then(
-        () => paused.hand.set(base64, true, { ttl: handAgainMs }),
-        () => paused.hand.set(base64, true),
+        () => paused.putToKubo.set(base64, true, { ttl: republishMs }),
+        () => paused.putToKubo.set(base64, true),
       );
-    const due = records.filter(({ base64 }) => !paused.hand.get(base64));
-    await Promise.all(due.map((record) => asks.run(() => put(record), stop)));
+    const due = records.filter(({ base64 }) => !paused.putToKubo.get(base64));
+    await Promise.all(due.map((record) => requests.run(() => put(record), stop)));
   }
 
   async function follow(): Promise<void> {
@@ -95,8 +95,8 @@ export function createNameUpkeep(deps: NameDeps, options: UpkeepOptions): NameUp
       paused.follow.set(change.name, true);
     }
     const due = followed.filter(({ name }) => !paused.follow.has(name));
-    await Promise.all(due.map((change) => asks.run(() => check(change), stop)));
+    await Promise.all(due.map((change) => requests.run(() => check(change), stop)));
   }
 
-  return { sign, hand, follow };
+  return { sign, putToKubo, follow };
 }

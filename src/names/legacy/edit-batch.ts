@@ -14,7 +14,7 @@ import type { NameDeps } from '../api.ts';
 import { readName } from '../changes.ts';
 import { refusalOf } from '../edit/queue.ts';
 import { checkEdit } from '../edit/rules.ts';
-import { addOptionsOf, homeOf } from '../edit-content.ts';
+import { addOptionsOf, stagingTargetOf } from '../edit-content.ts';
 import { applyToTree } from '../edit-tree.ts';
 import { moveByEdit } from './edit-move.ts';
 import { removeTemporary, temporaryPlanOf } from './temporary-pins.ts';
@@ -47,10 +47,10 @@ async function attempt(
   const change = { name, timeoutMs: timeoutMsDefault };
   const old = await readName(deps, change);
   if (old?.versions[0].edit === undefined) await deps.features.require('edits');
-  const home = await homeOf(deps, name, old);
+  const target = await stagingTargetOf(deps, name, old);
   const early = edits.map((edit) => refusalBy(name, old, edit));
   const allowed = edits.filter((_, at) => early[at] === null);
-  const tree = await applyToTree(deps, { name, base: home.current, edits: allowed, quota: null });
+  const tree = await applyToTree(deps, { name, base: target.current, edits: allowed, quota: null });
   const { root, hasLoss } = tree;
   const refusals = edits.map(
     (edit, at) => early[at] ?? tree.refusals[allowed.indexOf(edit)] ?? null,
@@ -60,13 +60,13 @@ async function attempt(
     return refusals.map((refusal) => refusal ?? { cid, version, moved: false });
   }
   // Without a base, the CAR could not leave out the content that has a pin of its own.
-  const how = { ...addOptionsOf(home), replaces: home.current ?? root, staysHere: true };
+  const how = { ...addOptionsOf(target), replaces: target.current ?? root, staysHere: true };
   const files = edits.flatMap((edit, at) => (refusals[at] === null ? edit.blocks : []));
   const car = carOf(root, [...files, ...tree.blocks]);
-  const { result: pinned } = await deps.addCar(car, how, temporaryPlanOf(deps, home));
+  const { result: pinned } = await deps.addCar(car, how, temporaryPlanOf(deps, target));
   try {
     await waitForHolders(deps, pinned, { bytes: 0, signal });
-    const state = { cid: pinned.cid, base: old, policy: home.policy, hasLoss };
+    const state = { cid: pinned.cid, base: old, policy: target.policy, hasLoss };
     const done = await moveByEdit(deps, change, state);
     if (done !== null) return refusals.map((refusal) => refusal ?? done);
   } catch (thrown) {
@@ -78,7 +78,7 @@ async function attempt(
 }
 
 /** With these the name has not moved, and one edit alone may be the cause. */
-const ownFaults = ['bad-request', 'too-large', 'not-found'];
+const singleEditCodes = ['bad-request', 'too-large', 'not-found'];
 
 /** Gives one outcome for each edit, and never rejects. Only the first may expect a version. */
 export async function applyEdits(
@@ -94,7 +94,7 @@ export async function applyEdits(
     }
     throw new AgentError('overloaded', `too many changes of name ${name} at once; try again`);
   } catch (thrown) {
-    if (edits.length === 1 || !ownFaults.includes(asAgentError(thrown).code))
+    if (edits.length === 1 || !singleEditCodes.includes(asAgentError(thrown).code))
       return edits.map(() => refusalOf(thrown));
     const half = Math.ceil(edits.length / 2);
     const first = await applyEdits(deps, name, edits.slice(0, half), signal);

@@ -41,14 +41,14 @@ export function moveByEdit(
   { cid, base, policy, hasLoss }: EditedState,
 ): Promise<Omit<Moved, 'settings'> | null> {
   const { name } = change;
-  const judged = (record: NameRecord | null) =>
+  const preconditionsOf = (record: NameRecord | null) =>
     record && [record.versions[0].version, record.settings.public, record.settings.follow];
   const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
 
   async function plan(): Promise<Plan<Omit<Moved, 'settings'> | null>> {
     const old = await readName(deps, change);
     const holds = await holdsOf(deps, cid, localRead);
-    if (holds.pin === null || !isDeepStrictEqual(judged(old), judged(base)))
+    if (holds.pin === null || !isDeepStrictEqual(preconditionsOf(old), preconditionsOf(base)))
       return { commands: [], result: () => null };
     if (old === null) await checkNewName(deps);
     else checkVersionCount(name, old.versions.length, true);

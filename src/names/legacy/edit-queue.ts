@@ -15,9 +15,9 @@ import type { NameDeps } from '../api.ts';
 import { batchBytesMax, batchChangesMax, bytesOfEdit } from '../edit/queue.ts';
 import { applyEdits } from './edit-batch.ts';
 
-const editorLastsMs: Ms = 1000;
+const editorTtlMs: Ms = 1000;
 /** The holder may wait a minute for copies, after a batch before this one has done so. */
-const passedMsMax: Ms = 150_000;
+const forwardTimeoutMs: Ms = 150_000;
 
 export interface LegacyEdits {
   submit(name: string, edit: Edit): Promise<EditOutcome>;
@@ -65,7 +65,7 @@ function byName<T>(run: (name: string, edits: Edit[]) => Promise<T[]>) {
 }
 
 export function createLegacyEdits(deps: NameDeps, stop: AbortSignal): LegacyEdits {
-  const editors = new LRUCache<string, PeerId>({ max: 1000, ttl: editorLastsMs });
+  const editors = new LRUCache<string, PeerId>({ max: 1000, ttl: editorTtlMs });
   const applyHere = byName((name, edits) => applyEdits(deps, name, edits, stop));
   const take: LegacyEdits['take'] = ({ name, edits }) =>
     Promise.all(edits.map((edit) => applyHere(name, edit)));
@@ -83,10 +83,10 @@ export function createLegacyEdits(deps: NameDeps, stop: AbortSignal): LegacyEdit
     return editor;
   }
 
-  async function pass(request: EditRequest): Promise<EditOutcome[]> {
+  async function forward(request: EditRequest): Promise<EditOutcome[]> {
     const editor = await editorOf(request.name);
     if (editor === undefined || editor === (deps.peerId() ?? editor)) return take(request);
-    return deps.passEdits(editor, request, passedMsMax).catch((cause: unknown) => {
+    return deps.passEdits(editor, request, forwardTimeoutMs).catch((cause: unknown) => {
       editors.delete(request.name);
       const { code, message } = asAgentError(cause);
       // An older release does not know the request. This node then says which members those are.
@@ -99,7 +99,7 @@ export function createLegacyEdits(deps: NameDeps, stop: AbortSignal): LegacyEdit
   }
 
   const submit = byName(async (name, edits) => {
-    const outcomes = await pass({ name, edits });
+    const outcomes = await forward({ name, edits });
     // The edits hold even if this node fails to catch up with them.
     await recordOf(name, latestRead()).catch(() => null);
     return outcomes;

@@ -16,7 +16,7 @@ import type { PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { featureRefusal } from '../../wire/features.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
 import type { NameDeps } from '../api.ts';
-import { addOptionsOf, type Home, type Keeper } from '../edit-content.ts';
+import { addOptionsOf, type StagingStore, type StagingTarget } from '../edit-content.ts';
 
 /** A pin that this request has made. */
 export interface TemporaryPin {
@@ -33,25 +33,25 @@ export interface Pinned {
 
 async function planTemporary(
   deps: NameDeps,
-  home: Home,
+  target: StagingTarget,
   root: Pick<StoredRoot, 'cid' | 'commands'> & Partial<StoredRoot>,
 ): Promise<Plan<Pinned>> {
   const { cid, commands, bytes = null, blocks = null } = root;
   const { pin }: Holds = await holdsOf(deps, cid, localRead);
   if (pin !== null) return { commands: [], result: () => ({ cid, min: pin.min, made: null }) };
   const expiresAtMs = deps.clusterWallMs() + temporaryMs;
-  const request = { ...home.policy, name: temporaryName, expiresAtMs };
+  const request = { ...target.policy, name: temporaryName, expiresAtMs };
   const put = pinPut(cid, request, { bytes, blocks, expectedVersion: 0 });
   return {
-    commands: [home.current === null ? put : replacing(put, home.current), ...commands],
+    commands: [target.current === null ? put : replacing(put, target.current), ...commands],
     result: (index) => ({ cid, min: put.min, made: { cid, version: present(index, 'an entry') } }),
   };
 }
 
 export const temporaryPlanOf =
-  (deps: NameDeps, home: Home): PlanAdd<Pinned> =>
+  (deps: NameDeps, target: StagingTarget): PlanAdd<Pinned> =>
   ([root]) =>
-    planTemporary(deps, home, root);
+    planTemporary(deps, target, root);
 
 /** A pin that has changed since belongs to someone else. One that stays expires. */
 export async function removeTemporary(deps: NameDeps, made: TemporaryPin | null): Promise<void> {
@@ -60,10 +60,10 @@ export async function removeTemporary(deps: NameDeps, made: TemporaryPin | null)
   await proposerOf(deps, plainWrite)(command, 1).catch(() => undefined);
 }
 
-export function keepInPins(deps: NameDeps, signal: AbortSignal): Keeper {
+export function createPinStaging(deps: NameDeps, signal: AbortSignal): StagingStore {
   const made: (TemporaryPin | null)[] = [];
 
-  async function copied(pinned: Pinned, root: CID): Promise<Linked> {
+  async function awaitCopies(pinned: Pinned, root: CID): Promise<Linked> {
     made.push(pinned.made);
     const linked = await linkedOf(root, blockLoader(deps, root));
     await waitForHolders(deps, pinned, { bytes: linked.size, signal });
@@ -71,13 +71,17 @@ export function keepInPins(deps: NameDeps, signal: AbortSignal): Keeper {
   }
 
   return {
-    upload: async (home, entries) => {
-      const { result } = await deps.add(entries, addOptionsOf(home), temporaryPlanOf(deps, home));
-      return copied(result, parseCid(result.cid, 'cid'));
+    upload: async (target, entries) => {
+      const { result } = await deps.add(
+        entries,
+        addOptionsOf(target),
+        temporaryPlanOf(deps, target),
+      );
+      return awaitCopies(result, parseCid(result.cid, 'cid'));
     },
-    link: async (home, root) => {
-      const plan = () => planTemporary(deps, home, { cid: cidText(root), commands: [] });
-      return copied(await commit(proposerOf(deps, plainWrite), plan), root);
+    link: async (target, root) => {
+      const plan = () => planTemporary(deps, target, { cid: cidText(root), commands: [] });
+      return awaitCopies(await commit(proposerOf(deps, plainWrite), plan), root);
     },
     store: () => Promise.reject(featureRefusal('s3')),
     end: () => Promise.all(made.map((pin) => removeTemporary(deps, pin))),

@@ -25,7 +25,7 @@ export function sourcePinOf({ cid, pin }: Holds): PinRecord {
   throw new AgentError('not-found', `no pin ${cid}; share a pin or a name, or a path inside one`);
 }
 
-function checkLasts({ cid, pin }: Holds, { expiresAtMs }: ShareRow): void {
+function checkOutlivesShare({ cid, pin }: Holds, { expiresAtMs }: ShareRow): void {
   if ((pin?.expiresAtMs ?? expiresAtMs) >= expiresAtMs) return;
   throw new AgentError(
     'conflict',
@@ -47,7 +47,7 @@ export function shareCommands(
   const { min, max, on } = found.kind === 'state' ? found : sourcePinOf(source);
   const request = { name: `shared: ${row.name}`, min, max, on, expiresAtMs: null };
   const held = row.sourceCid === null ? [own] : [own, source];
-  for (const holds of held) checkLasts(holds, row);
+  for (const holds of held) checkOutlivesShare(holds, row);
   const holding = held.flatMap((holds) => holdForShare(holds, pinPut(holds.cid, request)));
   return [shareRows.put(shareIdOf(row.sha256), row, 0), ...holding];
 }

@@ -39,7 +39,7 @@ export const noShare = (): AgentError =>
 
 export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindShare {
   const cached = createCatalogCache<ShareRow | null>(deps);
-  const asks = { left: unknownSecrets.burst, countedMs: performance.now() };
+  const lookups = { left: unknownSecrets.burst, countedMs: performance.now() };
 
   async function read(sha256: string, how: Reading): Promise<Fresh<ShareRow | null>> {
     const { value, ...fresh } = await deps.query('index.get', shareRows.at(shareIdOf(sha256)), how);
@@ -51,13 +51,13 @@ export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindSha
   const readHere = (sha256: string): Promise<ShareRow | null> =>
     cached(sha256, () => read(sha256, localRead));
 
-  const lasts = (share: ShareRow | null): share is ShareRow =>
+  const isActive = (share: ShareRow | null): share is ShareRow =>
     share !== null && !hasEnded(share, shareClockMs(deps));
 
   function mayAskForUnknown(): boolean {
-    refill(asks, unknownSecrets.burst, unknownSecrets.pauseMs, performance.now());
-    if (asks.left < 1) return false;
-    asks.left -= 1;
+    refill(lookups, unknownSecrets.burst, unknownSecrets.pauseMs, performance.now());
+    if (lookups.left < 1) return false;
+    lookups.left -= 1;
     return true;
   }
 
@@ -67,7 +67,7 @@ export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindSha
       return {
         ...blocks,
         load: async (block) => {
-          if (!lasts(await readHere(sha256))) throw noShare();
+          if (!isActive(await readHere(sha256))) throw noShare();
           return blocks.load(block);
         },
       };
@@ -79,6 +79,6 @@ export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindSha
     // A share that was made on another node a moment ago may not have arrived yet.
     if ((await readHere(sha256)) === null && !mayAskForUnknown()) return null;
     const { value: share } = await read(sha256, latestRead(confirmMsMax));
-    return lasts(share) ? { share, open: openerOf(share) } : null;
+    return isActive(share) ? { share, open: openerOf(share) } : null;
   };
 }

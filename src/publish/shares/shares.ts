@@ -40,8 +40,8 @@ export async function allShares(deps: PublishDeps, how: Reading): Promise<Row<Sh
 /** Newest first. */
 export async function listShares(deps: PublishDeps, how: Reading): Promise<ShareRow[]> {
   const rows = (await allShares(deps, how)).map(({ value }) => value);
-  const lasting = rows.filter((row) => !hasEnded(row, shareClockMs(deps)));
-  return lasting.sort((a, b) => b.createdAtMs - a.createdAtMs);
+  const active = rows.filter((row) => !hasEnded(row, shareClockMs(deps)));
+  return active.sort((a, b) => b.createdAtMs - a.createdAtMs);
 }
 
 /** The holds of the pin that a path starts at. Follows a name whose edits pass that pin. */

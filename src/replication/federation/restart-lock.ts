@@ -22,7 +22,7 @@ const askMsMax: Ms = 3000;
 const request = 'restart-turn';
 
 /** Returns the leader's decision function: whether a member holds the lock after its step. */
-export function createLockKeeper(nowMs: () => Ms) {
+export function createLockServer(nowMs: () => Ms) {
   let has: { readonly peer: PeerId; readonly heardMs: Ms } | null = null;
   let reign = { term: -1, sinceMs: 0 };
   return (peer: PeerId, step: RestartStep, term: number): boolean => {
@@ -50,11 +50,11 @@ export function createRestartLock(
   node: () => Pick<Node, 'self' | 'replica' | 'leadership' | 'mesh' | 'peers'> | null,
   nowMs: () => Ms,
 ): RestartLock {
-  const keeper = createLockKeeper(nowMs);
+  const lockServer = createLockServer(nowMs);
 
   function judge(peer: PeerId, step: RestartStep): boolean {
     const right = node()?.replica.mayAct() ?? null;
-    return right !== null && keeper(peer, step, right.term);
+    return right !== null && lockServer(peer, step, right.term);
   }
 
   async function askLeader(

@@ -24,22 +24,22 @@ export interface Lease {
   isOfEpoch: boolean;
   /** The re-hashes that are reading the copy for the leader. */
   rehashes: number;
-  standing: Standing;
+  retention: Retention;
   /** The copy is whole, and this node has no later state of its name. */
   isLast: boolean;
 }
 
 /** Unless it is `kept`, the lease is closed and its copy has no pin. */
-type Standing =
+type Retention =
   | { readonly type: 'kept' }
   | { readonly type: 'spent' }
   /** The last state of its name here. It may go once others have `version` or a later one. */
   | { readonly type: 'offered'; readonly version: LogIndex };
 
-export const kept: Standing = { type: 'kept' };
+export const kept: Retention = { type: 'kept' };
 
 /** What one read of the catalog and the store has shown of a lease. */
-export interface Seen {
+export interface Observation {
   readonly cid: CidText;
   readonly lease: Lease;
   readonly pin: LeasedPin | null;
@@ -65,7 +65,7 @@ export type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
  * Rival editors may have leased several states under one index, and the catalog no longer shows
  * which of them got its entry.
  */
-function newestOf(states: readonly Seen[]): Seen[] {
+function newestOf(states: readonly Observation[]): Observation[] {
   const newest = Math.max(...states.map(({ lease }) => lease.index));
   return states.filter(({ lease }) => lease.index === newest);
 }
@@ -75,10 +75,10 @@ function newestOf(states: readonly Seen[]): Seen[] {
  * ones that lack only damaged files.
  */
 export function lastStatesOf(
-  ofName: readonly Seen[],
+  ofName: readonly Observation[],
   current: LeasedName | null,
   copies: ReadonlyMap<CidText, CopyStatus>,
-): [Seen, Lag][] {
+): [Observation, Lag][] {
   if (current === null) return [];
   const state = copies.get(current.cid)?.state;
   if (state === 'pinned') return [];
@@ -98,7 +98,10 @@ export function lastStatesOf(
  * So it finishes one, even if that loses its pin, and begins no other meanwhile. Returns the leases
  * that wait for this.
  */
-export function postponedOf(ofName: readonly Seen[], current: LeasedName | null): Seen[] {
+export function postponedOf(
+  ofName: readonly Observation[],
+  current: LeasedName | null,
+): Observation[] {
   if (!current?.isAllocated) return [];
   const byAge = ofName.toSorted((a, b) => a.lease.index - b.lease.index);
   const later = byAge.slice(byAge.findLastIndex(({ copy }) => copy?.state === 'pinned') + 1);
@@ -110,9 +113,13 @@ export function postponedOf(ofName: readonly Seen[], current: LeasedName | null)
   return running.pin === null ? [running, ...missing] : missing;
 }
 
-export function standingOf({ standing }: Lease, verdict: Verdict, lag: Lag | undefined): Standing {
+export function retentionOf(
+  { retention }: Lease,
+  verdict: Verdict,
+  lag: Lag | undefined,
+): Retention {
   if (verdict === 'spend') return { type: 'spent' };
   if (verdict !== 'offer' || lag === undefined) return kept;
   // An offer keeps its version, or the leader's proof would never catch up with a busy name.
-  return standing.type === 'offered' ? standing : { type: 'offered', version: lag.version };
+  return retention.type === 'offered' ? retention : { type: 'offered', version: lag.version };
 }

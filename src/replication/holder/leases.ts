@@ -30,9 +30,9 @@ import {
   type Lag,
   type Lease,
   lastStatesOf,
+  type Observation,
   postponedOf,
-  type Seen,
-  standingOf,
+  retentionOf,
   type Verdict,
 } from './lease-rules.ts';
 
@@ -107,13 +107,13 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       wasComplete: false,
       isOfEpoch: true,
       rehashes: 0,
-      standing: kept,
+      retention: kept,
       isLast: false,
     };
     leases.set(cid, lease);
     lease.changes += 1;
     lease.changedMs = runtime.nowMs();
-    lease.standing = kept;
+    lease.retention = kept;
     restsAt = null;
     return lease;
   }
@@ -202,7 +202,11 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   /** Reads the catalog and the store. Leaves out the leases that have changed meanwhile. */
   function* read(
     page: readonly Entry[],
-  ): Procedure<{ seen: Seen[]; lastStates: Map<Seen, Lag>; postponed: Set<Seen> }> {
+  ): Procedure<{
+    seen: Observation[];
+    lastStates: Map<Observation, Lag>;
+    postponed: Set<Observation>;
+  }> {
     const before = page.map(([, { changes }]) => changes);
     const cids = page.map(([cid]) => cid);
     const names = [...new Set(page.flatMap(([, { name }]) => name || []))];
@@ -234,19 +238,19 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     return { seen, lastStates: new Map(lastStates), postponed: new Set(postponed) };
   }
 
-  function verdictOf({ cid, lease, pin, copy }: Seen, lag: Lag | undefined): Verdict {
+  function verdictOf({ cid, lease, pin, copy }: Observation, lag: Lag | undefined): Verdict {
     if (pin?.isState && (pin.isAllocated || copy !== undefined)) {
       if (lease.isStored && lease.isOfEpoch && copy !== undefined) return 'keep';
       return runtime.nowMs() - lease.changedMs >= fetchAfterMs ? 'store' : 'wait';
     }
     // The tombstone of an earlier pin must not decide a drop that began before this pin.
-    if (deps.isDropping(cid) && lease.standing.type === 'kept') return 'wait';
+    if (deps.isDropping(cid) && lease.retention.type === 'kept') return 'wait';
     if (!lease.isOfEpoch) return 'end';
     if (isOpen(lease)) return 'wait';
     if (pin !== null || copy === undefined) return 'end';
     if (lag === undefined) return 'spend';
     // A holder without room tries each new state again, which must not take its offer back.
-    return lag.isCatchingUp && lease.standing.type !== 'offered' ? 'wait' : 'offer';
+    return lag.isCatchingUp && lease.retention.type !== 'offered' ? 'wait' : 'offer';
   }
 
   function* judge(page: readonly Entry[]): Procedure {
@@ -258,7 +262,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
     for (const [verdict, group] of by)
       for (const one of group)
-        one.lease.standing = standingOf(one.lease, verdict, lastStates.get(one));
+        one.lease.retention = retentionOf(one.lease, verdict, lastStates.get(one));
     for (const one of seen) one.lease.isLast = lastStates.has(one) && one.copy?.state === 'pinned';
     if (
       lastStates.size > 0 ||
@@ -280,7 +284,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   /** Makes sure that no entry comes for the states that have waited too long. */
-  function* fenceOff(seen: readonly Seen[]): Procedure {
+  function* fenceOff(seen: readonly Observation[]): Procedure {
     const isOverdue = ({ isFenced, isOfEpoch, changedMs, index }: Lease): boolean =>
       !isFenced &&
       isOfEpoch &&
@@ -307,14 +311,14 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   function isSpent(cid: CidText): boolean {
-    const { type } = leases.get(cid)?.standing ?? kept;
+    const { type } = leases.get(cid)?.retention ?? kept;
     return type === 'spent' || (type === 'offered' && deps.isReleased(cid));
   }
 
   function offered(): LastState[] {
     const states: LastState[] = [];
-    for (const [cid, { name, standing }] of leases)
-      if (standing.type === 'offered') states.push({ cid, name, version: standing.version });
+    for (const [cid, { name, retention }] of leases)
+      if (retention.type === 'offered') states.push({ cid, name, version: retention.version });
     return states.slice(0, lastStatesMax);
   }
 
@@ -347,7 +351,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     endUpload: ({ cid, upload }) => void leases.get(cid)?.uploads.delete(upload),
     adopt: ({ cid, name, createdIndex }) => {
       const known = leases.get(cid);
-      if (known !== undefined && known.standing.type === 'kept') return;
+      if (known !== undefined && known.retention.type === 'kept') return;
       const lease = changed(cid);
       lease.name = name;
       lease.index = createdIndex - 1;

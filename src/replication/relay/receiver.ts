@@ -28,7 +28,7 @@ const bytesPerMsMin = 1000;
 /** The entry is decided by then. A longer lease would only delay the copy's removal. */
 const confirmedMs: Ms = 5000;
 
-export interface KeeperDeps {
+export interface ReceiverDeps {
   readonly engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded' | 'usage' | 'pinsOf'>;
   readonly prepare: (request: Prepare) => Promise<CopyStatus>;
 }
@@ -44,9 +44,9 @@ interface Upload {
   hasEnded: boolean;
 }
 
-export type Keeper = (from: PeerId, request: Relay) => Promise<RelayAnswer>;
+export type Receiver = (from: PeerId, request: Relay) => Promise<RelayAnswer>;
 
-export function createKeeper({ engine, prepare }: KeeperDeps): Keeper {
+export function createReceiver({ engine, prepare }: ReceiverDeps): Receiver {
   const uploads = new Map<string, Upload>();
 
   async function lease(upload: string, cid: CidText, forMs: Ms): Promise<void> {

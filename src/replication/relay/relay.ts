@@ -8,10 +8,10 @@ import { matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-message.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import { isStoring } from '../plan/observed.ts';
-import { createKeeper, type KeeperDeps } from './receiver.ts';
+import { createReceiver, type ReceiverDeps } from './receiver.ts';
 import { type Base, createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
 
-export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf' | 'takeSendTurn'> {
+export interface RelayPorts extends ReceiverDeps, Pick<RelayDeps, 'hostsOf' | 'takeSendTurn'> {
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
   /** The allocation of this version, or else of the name's newest version that has one. */
   readonly holdersOf: (base: Base) => Promise<Predecessor | null>;
@@ -61,11 +61,11 @@ export function createUploadRelay(
   });
 
   function serve(): void {
-    const keep = createKeeper(ports);
+    const receive = createReceiver(ports);
     peers.serve(relayRequest, 'member', async (from, body) => {
       if (!stores(from) || !stores(self))
         throw new AgentError('forbidden', 'only masters and workers pass uploads to each other');
-      return encode(await keep(from, decodeNodeMessage('relay', relaySchema, body)));
+      return encode(await receive(from, decodeNodeMessage('relay', relaySchema, body)));
     });
   }
 

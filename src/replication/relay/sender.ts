@@ -21,7 +21,7 @@ import { relayIdleMs } from './receiver.ts';
 
 const openTimeoutMs: Ms = 3000;
 const stepTimeoutMs: Ms = 30_000;
-const keepersMax = 4;
+const receiversMax = 4;
 /** A member whose upload has failed gets no other for this long, unless this node is full. */
 const shunMs: Ms = 60_000;
 /** The room that an upload of unknown size is taken to need. */
@@ -127,20 +127,20 @@ export function createRelay(deps: RelayDeps): OpenRelay {
   const shunnedUntilMs = new Map<PeerId, Ms>();
   const isShunned = (peer: PeerId): boolean => (shunnedUntilMs.get(peer) ?? 0) > performance.now();
 
-  function relayedTo(keeper: PeerId, id: string, how: RelayedImport, why: string): Relayed {
-    const name = deps.nameOf(keeper);
+  function relayedTo(receiver: PeerId, id: string, how: RelayedImport, why: string): Relayed {
+    const name = deps.nameOf(receiver);
 
     /** Errors about the content are the client's, and pass unchanged. */
     async function ask(step: RelayStep): Promise<RelayAnswer> {
       const parts = step.type === 'parts' ? step.parts : [];
       const partBytes = parts.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 0);
-      await deps.takeSendTurn(keeper, partBytes);
+      await deps.takeSendTurn(receiver, partBytes);
       try {
-        return await deps.ask(keeper, { id, step }, stepTimeoutMs);
+        return await deps.ask(receiver, { id, step }, stepTimeoutMs);
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);
         if (['bad-request', 'too-large', 'not-found'].includes(code)) throw thrown;
-        shunnedUntilMs.set(keeper, performance.now() + shunMs);
+        shunnedUntilMs.set(receiver, performance.now() + shunMs);
         const text = `this node ${why}, and passing the upload to ${name} has failed: ${message}`;
         throw new AgentError(code === 'disk-full' ? code : 'unavailable', text, { cause: thrown });
       }
@@ -152,7 +152,7 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       send: async (entries, onProgress) => {
         const alive = setInterval(tell, relayIdleMs / 4, { type: 'parts', parts: [] });
         try {
-          // The keeper's refusal of a path would arrive without its fields.
+          // The receiver's refusal of a path would arrive without its fields.
           const checked = how.type === 'files' ? checkPaths(entries) : entries;
           return await sendAll(checked, ask, onProgress);
         } catch (thrown) {
@@ -175,17 +175,17 @@ export function createRelay(deps: RelayDeps): OpenRelay {
   }
 
   async function openAtFirst(
-    keepers: readonly PeerId[],
+    receivers: readonly PeerId[],
     holders: readonly PeerId[],
     opening: Omit<Extract<RelayStep, { type: 'open' }>, 'copyTo'>,
   ): Promise<Relayed | null> {
     const why = opening.needsBase ? 'lacks the previous version' : 'is full';
-    for (const keeper of keepers.slice(0, keepersMax)) {
+    for (const receiver of receivers.slice(0, receiversMax)) {
       const id = randomUUID();
-      const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== keeper))];
+      const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== receiver))];
       const step = { ...opening, copyTo };
-      const [opened] = await Promise.allSettled([deps.ask(keeper, { id, step }, openTimeoutMs)]);
-      if (opened.status === 'fulfilled') return relayedTo(keeper, id, opening.import, why);
+      const [opened] = await Promise.allSettled([deps.ask(receiver, { id, step }, openTimeoutMs)]);
+      if (opened.status === 'fulfilled') return relayedTo(receiver, id, opening.import, why);
     }
     return null;
   }
@@ -201,8 +201,8 @@ export function createRelay(deps: RelayDeps): OpenRelay {
     const { holders } = found;
     // A holder needs room only for what has changed, which is at least the growth.
     const bytes = Math.max(1, (bytesTotal ?? 0) - found.bytes);
-    const keepers = holders.filter((peer) => !isShunned(peer));
-    return openAtFirst(keepers, holders, { type: 'open', bytes, import: how, needsBase: true });
+    const receivers = holders.filter((peer) => !isShunned(peer));
+    return openAtFirst(receivers, holders, { type: 'open', bytes, import: how, needsBase: true });
   }
 
   async function openIfFull({
@@ -213,8 +213,8 @@ export function createRelay(deps: RelayDeps): OpenRelay {
   }: WantedRelay): Promise<Relayed | null> {
     const bytes = Math.max(1, bytesTotal ?? unknownBytes);
     if (await deps.hasRoom(bytes)) return null;
-    const keepers = [...new Set([...holders, ...(await deps.candidates(on))])];
-    return openAtFirst(keepers, holders, { type: 'open', bytes, import: how });
+    const receivers = [...new Set([...holders, ...(await deps.candidates(on))])];
+    return openAtFirst(receivers, holders, { type: 'open', bytes, import: how });
   }
 
   return async (wanted) => (await openAtHolder(wanted)) ?? openIfFull(wanted);

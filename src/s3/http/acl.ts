@@ -1,6 +1,6 @@
 /** No ACL is stored. A read shows what the policy allows, and a write passes if that is true. */
 import type { NameRecord } from '../../catalog/names.ts';
-import { allowsAnybody } from '../access.ts';
+import { allowsAnonymous } from '../access.ts';
 import { S3Error } from '../error.ts';
 import { noKey } from '../rules.ts';
 import { type Call, type Handler, owner, xmlAnswer } from './call.ts';
@@ -11,16 +11,20 @@ import type { XmlFields } from './xml-writer.ts';
 const allUsers = 'http://acs.amazonaws.com/groups/global/AllUsers';
 const xmlBytesMax = 64 * 1024;
 
-const unserved = (what: string): S3Error =>
+const unsupported = (what: string): S3Error =>
   new S3Error('NotImplemented', `${what}: this server has no ACLs but private and public-read`);
 
 /** To read a bucket is to list it. */
 const isReadable = (record: NameRecord | null, key: string): boolean =>
-  allowsAnybody(record, key === '' ? 'ListBucket' : 'GetObject');
+  allowsAnonymous(record, key === '' ? 'ListBucket' : 'GetObject');
 
-function checkTrue({ bucket, key }: Call, record: NameRecord | null, acl: string): void {
-  if (acl !== 'private' && acl !== 'public-read') throw unserved(acl);
-  if (acl === 'private' && allowsAnybody(record, 'GetObject'))
+function checkAclMatchesPolicy(
+  { bucket, key }: Call,
+  record: NameRecord | null,
+  acl: string,
+): void {
+  if (acl !== 'private' && acl !== 'public-read') throw unsupported(acl);
+  if (acl === 'private' && allowsAnonymous(record, 'GetObject'))
     throw new S3Error(
       'AccessControlListNotSupported',
       `the policy of ${bucket} lets anybody read all of it, so nothing in it is private; ` +
@@ -38,7 +42,7 @@ function checkTrue({ bucket, key }: Call, record: NameRecord | null, acl: string
 /** Null if the headers ask for nothing. The bucket's owner always has every right. */
 function cannedAclOf({ headers }: Call): string | null {
   for (const [name, value] of headers)
-    if (name.startsWith('x-amz-grant-') && value !== '') throw unserved(name);
+    if (name.startsWith('x-amz-grant-') && value !== '') throw unsupported(name);
   const acl = headers.get('x-amz-acl') ?? '';
   return /^(bucket-owner-(read|full-control))?$/.test(acl) ? null : acl;
 }
@@ -48,7 +52,8 @@ export const withAcl =
   (write: Handler): Handler =>
   async (call) => {
     const acl = cannedAclOf(call);
-    if (acl !== null) checkTrue(call, await call.buckets.get(call.caller, call.bucket), acl);
+    if (acl !== null)
+      checkAclMatchesPolicy(call, await call.buckets.get(call.caller, call.bucket), acl);
     return write(call);
   };
 
@@ -59,7 +64,7 @@ export const withAclOfNewBucket =
     const acl = cannedAclOf(call) ?? 'private';
     if (acl === 'private') return create(call);
     const all = await call.buckets.list(call.caller);
-    if (!all.some(({ name }) => name === call.bucket)) checkTrue(call, null, acl);
+    if (!all.some(({ name }) => name === call.bucket)) checkAclMatchesPolicy(call, null, acl);
     return create(call);
   };
 
@@ -91,10 +96,11 @@ function aclInXml(root: XmlElement): string {
       return `${textOf(grant, 'Permission')?.trim()} for ${who.trim()}`;
     });
   const others = new Set(grants);
-  if (!others.delete(`FULL_CONTROL for ${owner.ID}`)) throw unserved('an owner with fewer rights');
+  if (!others.delete(`FULL_CONTROL for ${owner.ID}`))
+    throw unsupported('an owner with fewer rights');
   const isPublic = others.delete(`READ for ${allUsers}`);
   const [other] = others;
-  if (other !== undefined) throw unserved(other);
+  if (other !== undefined) throw unsupported(other);
   return isPublic ? 'public-read' : 'private';
 }
 
@@ -103,6 +109,10 @@ export const putAcl: Handler = async (call) => {
   const root = await readXml(call.payload, 'AccessControlPolicy', xmlBytesMax);
   if ((root === null) !== call.headers.has('x-amz-acl'))
     throw malformedXml('it takes either an AccessControlPolicy or the header x-amz-acl');
-  checkTrue(call, await recordOf(call), root === null ? (canned ?? 'private') : aclInXml(root));
+  checkAclMatchesPolicy(
+    call,
+    await recordOf(call),
+    root === null ? (canned ?? 'private') : aclInXml(root),
+  );
   return {};
 };

@@ -8,9 +8,9 @@ import type { ApiTokens, Caller } from '../../node/access/api.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { S3Error } from '../error.ts';
 import type { S3Request } from './request.ts';
-import { claimOfRequest } from './signature.ts';
-import { claimOfUrlV2 } from './signature-v2.ts';
-import type { BodySigning, Claim } from './unverified-signature.ts';
+import { parseRequestV4 } from './signature.ts';
+import { parseUrlV2 } from './signature-v2.ts';
+import type { BodySigning, UnverifiedSignature } from './unverified-signature.ts';
 
 /** For one address. */
 const failures = { burst: 30, pauseMs: 100 };
@@ -21,37 +21,43 @@ export interface Signed {
 }
 
 /** null if the request has no signature. */
-export function claimOf(request: S3Request, raw: IncomingMessage): Claim | null {
+export function parseSignature(
+  request: S3Request,
+  raw: IncomingMessage,
+): UnverifiedSignature | null {
   const { headers, query } = request;
   if (headers.has('authorization') || query.has('X-Amz-Algorithm'))
-    return claimOfRequest(request, raw.headersDistinct, Date.now());
-  return query.has('AWSAccessKeyId') ? claimOfUrlV2(request, Date.now()) : null;
+    return parseRequestV4(request, raw.headersDistinct, Date.now());
+  return query.has('AWSAccessKeyId') ? parseUrlV2(request, Date.now()) : null;
 }
 
-export type Authenticate = (claim: Claim, raw: IncomingMessage) => Promise<Signed>;
+export type Authenticate = (
+  signature: UnverifiedSignature,
+  raw: IncomingMessage,
+) => Promise<Signed>;
 
 export function createAuthenticator(tokens: ApiTokens): Authenticate {
   const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
 
   /** A right signature is never refused, or whoever knows a key's id could lock its owner out. */
   function countFailure(raw: IncomingMessage): void {
-    const guesser = visitorOf(raw.socket.remoteAddress ?? '');
+    const address = visitorOf(raw.socket.remoteAddress ?? '');
     const nowMs = performance.now();
-    const allowance = allowances.get(guesser) ?? { left: failures.burst, countedMs: nowMs };
-    allowances.set(guesser, allowance);
+    const allowance = allowances.get(address) ?? { left: failures.burst, countedMs: nowMs };
+    allowances.set(address, allowance);
     refill(allowance, failures.burst, failures.pauseMs, nowMs);
     if (allowance.left < 1)
       throw new S3Error('SlowDown', 'too many wrong keys or signatures from this address');
     allowance.left -= 1;
   }
 
-  return async (claim, raw) => {
-    const id = idInAccessKey(claim.accessKeyId);
+  return async (signature, raw) => {
+    const id = idInAccessKey(signature.accessKeyId);
     const secret = id === null ? null : await tokens.secretOf(id);
     try {
       if (id === null || secret === null)
         throw new AgentError('unauthorized', 'this cluster has no S3 key with that access key id');
-      const signing = claim.verify(secret);
+      const signing = signature.verify(secret);
       return tokens.callerOfKey(id).then((caller) => ({ caller, signing }));
     } catch (thrown) {
       countFailure(raw);

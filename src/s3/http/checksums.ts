@@ -67,25 +67,25 @@ export const elementOf = (algorithm: ChecksumAlgorithm): string =>
 export const checksumTypeOf = (isComposite: boolean): string =>
   isComposite ? 'COMPOSITE' : 'FULL_OBJECT';
 
-type Maybe = Checksum | null | undefined;
+type OptionalChecksum = Checksum | null | undefined;
 
-export const partChecksumXml = (checksum: Maybe): XmlFields =>
+export const partChecksumXml = (checksum: OptionalChecksum): XmlFields =>
   checksum ? { [elementOf(checksum.algorithm)]: checksum.value } : {};
 
-export const checksumXml = (checksum: Maybe): XmlFields =>
+export const checksumXml = (checksum: OptionalChecksum): XmlFields =>
   checksum
     ? { ...partChecksumXml(checksum), ChecksumType: checksumTypeOf(checksum.value.includes('-')) }
     : {};
 
-export const partChecksumHeaders = (checksum: Maybe): Record<string, string> =>
+export const partChecksumHeaders = (checksum: OptionalChecksum): Record<string, string> =>
   checksum ? { [checksumPrefix + checksum.algorithm]: checksum.value } : {};
 
-export const checksumHeaders = (checksum: Maybe): Record<string, string> => ({
+export const checksumHeaders = (checksum: OptionalChecksum): Record<string, string> => ({
   ...partChecksumHeaders(checksum),
   ...(checksum && { [`${checksumPrefix}type`]: checksumTypeOf(checksum.value.includes('-')) }),
 });
 
-interface Summed {
+interface PartChecksum {
   readonly bytes: number;
   /** In base64. */
   readonly value: string;
@@ -93,7 +93,7 @@ interface Summed {
 
 /** The CRC of joined data follows from the CRCs and lengths of its pieces, by GF(2) arithmetic. */
 function joinedCrc(
-  parts: readonly Summed[],
+  parts: readonly PartChecksum[],
   { polynomial, bytes }: { polynomial: bigint; bytes: number },
 ) {
   const one = 1n << BigInt(8 * bytes - 1);
@@ -122,7 +122,7 @@ function joinedCrc(
 
 export async function checksumOfParts(
   { algorithm, isComposite }: { algorithm: ChecksumAlgorithm; isComposite: boolean },
-  parts: readonly Summed[],
+  parts: readonly PartChecksum[],
 ): Promise<Checksum> {
   const crc = crcs[algorithm];
   if (crc !== undefined && !isComposite) return { algorithm, value: joinedCrc(parts, crc) };

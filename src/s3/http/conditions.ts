@@ -4,7 +4,7 @@ import type { StoredObject } from '../../content/formats/objects/stored-object.t
 import { spanOfRange } from '../../http/server/ranges.ts';
 import { S3Error } from '../error.ts';
 import type { WriteConditions } from '../objects.ts';
-import { conditionFails } from '../rules.ts';
+import { preconditionFailed } from '../rules.ts';
 import { dateOf } from './call.ts';
 import { numberIn, type S3Request } from './request.ts';
 
@@ -29,7 +29,7 @@ export function isUnchanged({ headers }: S3Request, object: StoredObject, prefix
     return object.modifiedAtMs >= sinceMs + 1000;
   };
   if (!(matches('if-match') ?? isNewer('if-unmodified-since') !== true))
-    throw conditionFails(`${object.key} has changed, and has the ETag "${object.etag}"`);
+    throw preconditionFailed(`${object.key} has changed, and has the ETag "${object.etag}"`);
   return matches('if-none-match') ?? isNewer('if-modified-since') === false;
 }
 

@@ -66,7 +66,7 @@ export const getCors: Handler = async ({ buckets, caller, bucket }) => {
   return xmlAnswer('CORSConfiguration', { CORSRule });
 };
 
-function fitsOne(patterns: readonly string[], given: string): boolean {
+function matchesAny(patterns: readonly string[], given: string): boolean {
   const text = given.toLowerCase();
   return patterns.some((pattern) => {
     const [start = '', end] = pattern.toLowerCase().split('*');
@@ -89,9 +89,9 @@ export async function corsHeadersOf(
   const rule = await buckets.findCorsRule(
     bucket,
     (one) =>
-      fitsOne(one.origins, origin) &&
+      matchesAny(one.origins, origin) &&
       one.methods.includes(method) &&
-      asked.every((name) => fitsOne(one.headers, name)),
+      asked.every((name) => matchesAny(one.headers, name)),
   );
   if (rule === undefined) return null;
   const isForAll = rule.origins.includes('*');

@@ -26,22 +26,23 @@ export interface Failure {
   readonly isBug: boolean;
 }
 
-interface Asking {
+interface RequestContext {
   readonly requestId: string;
   /** The causes of this node's own failures may name members, which a stranger must not learn. */
-  readonly isKnown: boolean;
+  readonly isAuthenticated: boolean;
 }
 
 export function failureOf(
   thrown: unknown,
   nameOf: (peer: string) => string,
-  { requestId, isKnown }: Asking,
+  { requestId, isAuthenticated }: RequestContext,
 ): Failure {
   const problem = withNodeNames(problemOf(thrown), nameOf);
   const code = isOverQuota(thrown) ? 'QuotaExceeded' : codes[problem.code];
   const { s3Code, status, message } =
     thrown instanceof S3Error ? thrown : new S3Error(code ?? 'ServiceUnavailable', problem.detail);
-  const shown = isKnown || status < 500 || s3Code === 'SlowDown' ? message : STATUS_CODES[status];
+  const shown =
+    isAuthenticated || status < 500 || s3Code === 'SlowDown' ? message : STATUS_CODES[status];
   // No XML parser of a client takes a control character.
   const Message = `${shown}`.toWellFormed().replace(/[\p{Cc}\ufffe\uffff]/gu, '?');
   const answer = { ...xmlAnswer('Error', { Code: s3Code, Message, RequestId: requestId }), status };

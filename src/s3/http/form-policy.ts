@@ -34,7 +34,7 @@ const needsNoCondition = /^(awsaccesskeyid|(x-amz-)?signature|policy|x-ignore-.*
 const invalid = (why: string): S3Error =>
   new S3Error('InvalidPolicyDocument', `the form's policy is not valid: ${why.slice(-200)}`);
 
-const broken = (why: string): S3Error =>
+const violation = (why: string): S3Error =>
   new S3Error('AccessDenied', `Invalid according to Policy: ${why}`);
 
 function documentOf(json: string): z.infer<typeof policySchema> {
@@ -69,7 +69,7 @@ export function readFormPolicy(json: string): FormPolicy {
   return { expiresAtMs: Date.parse(document.expiration), conditions, size };
 }
 
-function holds({ operator, name, value }: Condition, fields: Fields): boolean {
+function isSatisfied({ operator, name, value }: Condition, fields: Fields): boolean {
   const given = fields.get(name) ?? '';
   if (operator === 'eq') return given === value;
   // A browser takes the last type of a list.
@@ -83,15 +83,15 @@ export function checkFields(
   fields: Fields,
   wallMs: Ms,
 ): void {
-  if (wallMs > expiresAtMs) throw broken('Policy expired');
-  const failed = conditions.find((one) => !holds(one, fields));
+  if (wallMs > expiresAtMs) throw violation('Policy expired');
+  const failed = conditions.find((one) => !isSatisfied(one, fields));
   if (failed !== undefined) {
     const { operator, name, value } = failed;
-    throw broken(`Policy Condition failed: ${JSON.stringify([operator, `$${name}`, value])}`);
+    throw violation(`Policy Condition failed: ${JSON.stringify([operator, `$${name}`, value])}`);
   }
   const named = new Set(conditions.map(({ name }) => name));
   const extra = [...fields.keys()].filter((one) => !named.has(one) && !needsNoCondition.test(one));
-  if (extra.length > 0) throw broken(`Extra input fields: ${extra.join(', ')}`);
+  if (extra.length > 0) throw violation(`Extra input fields: ${extra.join(', ')}`);
 }
 
 export function checkSize({ min, max }: SizeRange, bytes: number, { isAll = false } = {}): void {

@@ -7,15 +7,15 @@ import { type FormBody, framingBytesMax } from './form-body.ts';
 import { checkFields, checkSize, type Fields, readFormPolicy } from './form-policy.ts';
 import { putObject } from './object-writes.ts';
 import { asHeaderValue, isObjectHeader, objectUrlOf, type S3Request } from './request.ts';
-import { claimOfForm } from './signature.ts';
-import { claimOfFormV2 } from './signature-v2.ts';
+import { parseFormV4 } from './signature.ts';
+import { parseFormV2 } from './signature-v2.ts';
 import { tagsHeaderOfXml } from './tagging.ts';
-import type { Claim } from './unverified-signature.ts';
+import type { UnverifiedSignature } from './unverified-signature.ts';
 
-export function claimIn({ fields }: FormBody): Claim {
+export function parseFormSignature({ fields }: FormBody): UnverifiedSignature {
   const policy = fields.get('policy');
-  if (policy && fields.has('x-amz-credential')) return claimOfForm(fields, policy);
-  if (policy && fields.has('awsaccesskeyid')) return claimOfFormV2(fields, policy);
+  if (policy && fields.has('x-amz-credential')) return parseFormV4(fields, policy);
+  if (policy && fields.has('awsaccesskeyid')) return parseFormV2(fields, policy);
   throw new S3Error(
     'AccessDenied',
     'a form needs its policy, key id and signature before its file',

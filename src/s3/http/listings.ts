@@ -10,7 +10,7 @@ import type { XmlFields } from './xml-writer.ts';
 
 const listedMax = 1000;
 
-function termsOf(call: Call, limitField: string) {
+function listParametersOf(call: Call, limitField: string) {
   const { query } = call;
   const encoding = query.get('encoding-type') || null;
   if (encoding !== null && encoding !== 'url')
@@ -28,7 +28,7 @@ function termsOf(call: Call, limitField: string) {
 }
 
 async function pageOf(call: Call, after: string) {
-  const { prefix, delimiter, asked, limit, shown, head } = termsOf(call, 'max-keys');
+  const { prefix, delimiter, asked, limit, shown, head } = listParametersOf(call, 'max-keys');
   const query = { prefix, delimiter, after, limit };
   const { objects, prefixes, next } = await call.buckets.listObjects(
     call.caller,
@@ -112,7 +112,7 @@ interface UploadItem {
 }
 
 export const listUploads: Handler = async (call) => {
-  const { prefix, delimiter, asked, limit, shown, head } = termsOf(call, 'max-uploads');
+  const { prefix, delimiter, asked, limit, shown, head } = listParametersOf(call, 'max-uploads');
   const keyMarker = call.query.get('key-marker') ?? '';
   const idMarker = call.query.get('upload-id-marker') ?? '';
   const items = new Map<string, UploadItem>();

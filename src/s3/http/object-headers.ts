@@ -63,7 +63,7 @@ export function sentHeadersOf(stored: StoredHeaders, { query }: S3Request): Reco
 }
 
 /** Each is refused unless its value matches the last pattern, which asks for nothing. */
-const unserved: readonly (readonly [name: RegExp, what: string, harmless?: RegExp])[] = [
+const unsupported: readonly (readonly [name: RegExp, what: string, harmless?: RegExp])[] = [
   [/^x-amz-(copy-source-)?server-side-encryption/, 'encryption on the server'],
   [/^x-amz-(bucket-)?object-lock-/, 'object locks', /^(false|off)$/i],
   [/^x-amz-website-redirect-location$/, 'redirects'],
@@ -72,9 +72,9 @@ const unserved: readonly (readonly [name: RegExp, what: string, harmless?: RegEx
 ];
 
 /** A client must not believe that its object is encrypted or locked. */
-export function refuseUnserved({ headers }: S3Request): void {
+export function refuseUnsupported({ headers }: S3Request): void {
   for (const [name, value] of headers) {
-    const [, what, harmless] = unserved.find(([pattern]) => pattern.test(name)) ?? [];
+    const [, what, harmless] = unsupported.find(([pattern]) => pattern.test(name)) ?? [];
     if (what !== undefined && value !== '' && !harmless?.test(value))
       throw new S3Error('NotImplemented', `${name}: this server has no ${what}`);
   }

@@ -7,7 +7,7 @@ import { contentRangeOf } from '../../http/server/ranges.ts';
 import { type StoredHeaders, tagsHeader } from '../../wire/object-info.ts';
 import type { ObjectName } from '../access.ts';
 import { S3Error } from '../error.ts';
-import { conditionFails, noKey } from '../rules.ts';
+import { noKey, preconditionFailed } from '../rules.ts';
 import { type Call, dateOf, type Handler, quoted } from './call.ts';
 import { checksumHeaders } from './checksums.ts';
 import { isUnchanged, partCountOf, spanIn } from './conditions.ts';
@@ -38,7 +38,7 @@ export function storedHeadersIn({ info, type, key }: StoredObject): StoredHeader
 }
 
 /** A stored page must not run as a page of this host. Browsers show no PDF in a sandbox. */
-const guardsOf = (type: string | undefined): Record<string, string> => ({
+const securityHeadersOf = (type: string | undefined): Record<string, string> => ({
   'x-content-type-options': 'nosniff',
   ...(type !== 'application/pdf' && { 'content-security-policy': 'sandbox' }),
 });
@@ -69,7 +69,7 @@ export const getObject: Handler = async (call) => {
   const headers = {
     ...own,
     ...validators,
-    ...guardsOf(own['content-type']),
+    ...securityHeadersOf(own['content-type']),
     ...(wantsChecksum && checksumHeaders(object.info?.checksum)),
     ...(hasParts && { 'x-amz-mp-parts-count': `${partCountOf(object)}` }),
     ...(isPart && { 'content-range': contentRangeOf(span, object.bytes) }),
@@ -105,7 +105,7 @@ export async function copySourceOf(call: Call): Promise<CopySource> {
     );
   const { object } = await existingObject(call, { bucket, key });
   if (isUnchanged(call, object, 'x-amz-copy-source-'))
-    throw conditionFails(`${key} has not changed`);
+    throw preconditionFailed(`${key} has not changed`);
   return { bucket, object };
 }
 

@@ -131,7 +131,7 @@ export function payloadOf(
   }
 
   /** The reader of the content may be another thread, whose errors lose their class. */
-  async function* noting(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async function* reportingErrors(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     try {
       yield* content;
     } catch (thrown) {
@@ -160,7 +160,7 @@ export function payloadOf(
       if (wanted !== undefined && wanted !== checksum?.value)
         throw new S3Error('BadDigest', `the body does not match ${name}`);
     });
-    return { ...body, content: noting(body.content) };
+    return { ...body, content: reportingErrors(body.content) };
   };
 
   return { bytes, open };

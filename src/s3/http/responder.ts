@@ -25,12 +25,17 @@ import { anonymousAt } from '../access.ts';
 import type { Buckets } from '../buckets.ts';
 import { S3Error } from '../error.ts';
 import { publicOperationOf } from './anonymous.ts';
-import { type Authenticate, claimOf, createAuthenticator, type Signed } from './authenticate.ts';
+import {
+  type Authenticate,
+  createAuthenticator,
+  parseSignature,
+  type Signed,
+} from './authenticate.ts';
 import type { Answer, Call, Handler } from './call.ts';
 import { corsHeadersOf } from './cors.ts';
-import { claimIn, putOfForm } from './form.ts';
+import { parseFormSignature, putOfForm } from './form.ts';
 import { withFormBody } from './form-body.ts';
-import { refuseUnserved } from './object-headers.ts';
+import { refuseUnsupported } from './object-headers.ts';
 import { handlerOf, isForm, isRead, selectorsOf } from './operations.ts';
 import { payloadOf } from './payload.ts';
 import type { S3Request } from './request.ts';
@@ -42,7 +47,7 @@ const neverAborted = new AbortController().signal;
 
 export interface S3Exchange extends Exchange {
   /** Set once a signature has matched. */
-  isKnown: boolean;
+  isAuthenticated: boolean;
 }
 
 interface Port {
@@ -101,7 +106,7 @@ async function runSigned(
   { request, body, handler: given }: Operation,
 ): Promise<Answer> {
   const { tokens, audit } = agent.access;
-  exchange.isKnown = true;
+  exchange.isAuthenticated = true;
   const { reply } = exchange;
   const subjects: string[] = [];
   const isChange = !isRead(request);
@@ -110,7 +115,7 @@ async function runSigned(
     auditChange(audit, caller, exchange, () => ({ path: shownPathOf(request), subjects }));
   }
   const handler = given ?? handlerOf(request);
-  refuseUnserved(request);
+  refuseUnsupported(request);
   refuseStandstill();
   let refusal: unknown;
   const call: Call = {
@@ -181,7 +186,7 @@ async function runAnonymous(
 
 function runForm(port: Port, exchange: S3Exchange, { request, body }: Operation): Promise<Answer> {
   return withFormBody(body, request.headers.get('content-type') ?? '', async (form) => {
-    const signed = await port.authenticate(claimIn(form), exchange.request.raw);
+    const signed = await port.authenticate(parseFormSignature(form), exchange.request.raw);
     return runSigned(port, exchange, signed, putOfForm(request, form, Date.now()));
   });
 }
@@ -200,9 +205,9 @@ async function answerOf(port: Port, exchange: S3Exchange, request: S3Request): P
       ? run({ request, body: bodyOf(exchange, raw) })
       : reading(raw, (body) => run({ request, body: bodyOf(exchange, body) }));
   if (isForm(request)) return withBody((posted) => runForm(port, exchange, posted));
-  const claim = claimOf(request, raw);
-  if (claim === null) return runAnonymous(port, exchange, request);
-  const signed = await port.authenticate(claim, raw);
+  const signature = parseSignature(request, raw);
+  if (signature === null) return runAnonymous(port, exchange, request);
+  const signed = await port.authenticate(signature, raw);
   return withBody((operation) => runSigned(port, exchange, signed, operation));
 }
 

@@ -105,7 +105,9 @@ export async function openS3Port(agent: Agent, options: S3Options): Promise<S3Se
     limitBody(request, reply, true);
     inRequestOrder(request, reply, !isRead(request), () =>
       gate((refused) => {
-        respond({ request, reply, isKnown: false }, refused).catch(() => reply.raw.destroy());
+        respond({ request, reply, isAuthenticated: false }, refused).catch(() =>
+          reply.raw.destroy(),
+        );
       }),
     );
   });

@@ -6,7 +6,7 @@ import { selectorsOf } from './operations.ts';
 import { asHeaderValue, type S3Request, unescapedText } from './request.ts';
 import { escapedPath } from './signature.ts';
 import {
-  type Claim,
+  type UnverifiedSignature,
   unsignedBody,
   unsignedPayload,
   wrongSignature,
@@ -53,7 +53,7 @@ function pathsOf({ path, bucket, key, hasBucketInHost }: S3Request): string[] {
   return [whole, key === '' ? escapedPath(`/${bucket}/`) : escapedPath(unescapedText(whole))];
 }
 
-export function claimOfUrlV2(request: S3Request, wallMs: Ms): Claim {
+export function parseUrlV2(request: S3Request, wallMs: Ms): UnverifiedSignature {
   const { method, query, headers } = request;
   const expires = query.get('Expires') ?? '';
   // An unescaped plus sign has become a space.
@@ -76,7 +76,10 @@ export function claimOfUrlV2(request: S3Request, wallMs: Ms): Claim {
   };
 }
 
-export const claimOfFormV2 = (fields: ReadonlyMap<string, string>, policy: string): Claim => ({
+export const parseFormV2 = (
+  fields: ReadonlyMap<string, string>,
+  policy: string,
+): UnverifiedSignature => ({
   accessKeyId: fields.get('awsaccesskeyid') ?? '',
   verify(secret) {
     if (isHmac(fields.get('signature') ?? '', secret, asHeaderValue(policy))) return unsignedBody;

@@ -6,8 +6,8 @@ import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
 import { type S3Request, unescapedText } from './request.ts';
 import {
-  type Claim,
   type SignatureCheck,
+  type UnverifiedSignature,
   unsignedBody,
   unsignedPayload,
   wrongSignature,
@@ -29,7 +29,7 @@ export interface Credential {
   readonly signature: string;
   readonly payloadHash: string;
   /** null unless the URL is presigned. */
-  readonly lastsMs: Ms | null;
+  readonly expiresInMs: Ms | null;
 }
 
 type Fields = Record<'credential' | 'signedHeaders' | 'signature' | 'time', string | undefined>;
@@ -74,7 +74,7 @@ function fromQuery({ query, headers }: S3Request): Credential {
   const payloadHash = known.signedHeaders.includes(name)
     ? headers.get(name)
     : field('Content-Sha256');
-  return { ...known, payloadHash: payloadHash ?? unsignedPayload, lastsMs: seconds * 1000 };
+  return { ...known, payloadHash: payloadHash ?? unsignedPayload, expiresInMs: seconds * 1000 };
 }
 
 function fromHeader({ headers }: S3Request, authorization: string): Credential {
@@ -89,7 +89,7 @@ function fromHeader({ headers }: S3Request, authorization: string): Credential {
   const known = parsed(fields, (why) => new S3Error('AuthorizationHeaderMalformed', why));
   const hasBody = headers.has('transfer-encoding') || Number(headers.get('content-length')) > 0;
   const payloadHash = headers.get('x-amz-content-sha256') ?? (hasBody ? null : emptySha256);
-  if (payloadHash !== null) return { ...known, payloadHash, lastsMs: null };
+  if (payloadHash !== null) return { ...known, payloadHash, expiresInMs: null };
   throw new S3Error('InvalidRequest', 'a body needs the header x-amz-content-sha256');
 }
 
@@ -105,10 +105,11 @@ function credentialOf(request: S3Request): Credential {
   );
 }
 
-function checkTime({ time, lastsMs }: Credential, wallMs: Ms): void {
+function checkTime({ time, expiresInMs }: Credential, wallMs: Ms): void {
   const ageMs = wallMs - wallMsOf(time);
-  if (lastsMs !== null && ageMs > lastsMs) throw new S3Error('AccessDenied', 'Request has expired');
-  if (ageMs >= -skewMsMax && (lastsMs !== null || ageMs <= skewMsMax)) return;
+  if (expiresInMs !== null && ageMs > expiresInMs)
+    throw new S3Error('AccessDenied', 'Request has expired');
+  if (ageMs >= -skewMsMax && (expiresInMs !== null || ageMs <= skewMsMax)) return;
   const now = new Date(wallMs).toISOString();
   const text = `the request is dated ${time}, more than 15 minutes from this node's time, ${now}`;
   throw new S3Error('RequestTimeTooSkewed', text);
@@ -176,7 +177,11 @@ function checkSignature(
   throw wrongSignature('a proxy keeps the Host header');
 }
 
-export function claimOfRequest(request: S3Request, sent: NodeJS.Dict<string[]>, wallMs: Ms): Claim {
+export function parseRequestV4(
+  request: S3Request,
+  sent: NodeJS.Dict<string[]>,
+  wallMs: Ms,
+): UnverifiedSignature {
   const credential = credentialOf(request);
   const { accessKeyId, payloadHash, signature: seed } = credential;
   checkTime(credential, wallMs);
@@ -191,7 +196,10 @@ export function claimOfRequest(request: S3Request, sent: NodeJS.Dict<string[]>, 
 }
 
 /** A form signs only its policy, which has the expiry. */
-export function claimOfForm(fields: ReadonlyMap<string, string>, policy: string): Claim {
+export function parseFormV4(
+  fields: ReadonlyMap<string, string>,
+  policy: string,
+): UnverifiedSignature {
   const refusal = (why: string) => new S3Error('InvalidArgument', why);
   if (fields.get('x-amz-algorithm') !== algorithm)
     throw refusal(`x-amz-algorithm must be ${algorithm}`);

@@ -21,7 +21,7 @@ export const unsignedBody: BodySigning = {
   isSigned: () => false,
 };
 
-export interface Claim {
+export interface UnverifiedSignature {
   readonly accessKeyId: string;
   /** Throws unless this secret has made the signature. */
   verify(secret: string): BodySigning;

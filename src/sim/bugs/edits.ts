@@ -1,11 +1,14 @@
-/** Planted bugs of edits: one for each rule of the door, the editor, the catalog and the leases. */
+/**
+ * Planted bugs of edits: one for each rule of the forwarder, the editor, the catalog and the
+ * leases.
+ */
 import type { PlantedBug } from './planted-bug.ts';
 
 export const editBugs: readonly PlantedBug[] = [
   {
     name: 'given-up-edit-lands',
-    what: 'the catalog takes an edit that its door has given up',
-    directed: 'an edit that its door has given up never lands',
+    what: 'the catalog takes an edit that its forwarder has given up',
+    directed: 'an edit that its forwarder has given up never lands',
     edits: [{ file: 'catalog/edit-rows.ts', find: '!isSettled && ', replace: '' }],
   },
   {
@@ -22,8 +25,8 @@ export const editBugs: readonly PlantedBug[] = [
   },
   {
     name: 'settled-edit-repeated',
-    what: 'a door passes on an edit that its lost editor has made',
-    directed: 'a door learns what its dead editor has made',
+    what: 'a forwarder passes on an edit that its lost editor has made',
+    directed: 'a forwarder learns what its dead editor has made',
     edits: [
       {
         file: 'names/edit/forwarder.ts',
@@ -101,7 +104,7 @@ export const editBugs: readonly PlantedBug[] = [
     what: 'a state is proposed with an edit whose time is up',
     directed: 'an edit whose time is up is in no entry',
     edits: [
-      { file: 'names/edit/editor.ts', find: 'if (accepted.some(isOver)) return;', replace: '' },
+      { file: 'names/edit/editor.ts', find: 'if (accepted.some(hasExpired)) return;', replace: '' },
     ],
   },
   {
@@ -137,8 +140,8 @@ export const editBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'names/edit/editor.ts',
-        find: 'if (isExpected) memory.committed = null;',
-        replace: 'if (false) memory.committed = null;',
+        find: 'if (isBaseCurrent) editorState.committed = null;',
+        replace: 'if (false) editorState.committed = null;',
       },
     ],
   },

@@ -1,4 +1,4 @@
-/** Directed scenarios of edits. The leader is the door, and `a` or `b` is the editor. */
+/** Directed scenarios of edits. The leader is the forwarder, and `a` or `b` is the editor. */
 import type { Ms } from '../../base/brand.ts';
 import { leaseMs } from '../../replication/holder/leases.ts';
 import type { EditOutcome } from '../../wire/edit-message.ts';
@@ -6,7 +6,7 @@ import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { journal } from './edit-checks.ts';
 import { begin, edit, made, processOf, stalled, withName } from './edit-steps.ts';
-import { type EditRequest, removalOf, revoke, signedEditOf } from './edit-users.ts';
+import { attributedEditOf, type EditRequest, removalOf, revoke } from './edit-users.ts';
 import { speedUp } from './settings.ts';
 import type { Stage } from './stage.ts';
 
@@ -109,7 +109,7 @@ function staleRefusal(stage: Stage): void {
     at: SimNode,
     request: Omit<EditRequest, 'name'>,
   ): (EditOutcome | null) | undefined => {
-    const edits = [{ edit: signedEditOf({ name: 'left', ...request }), withinMs: 20_000 }];
+    const edits = [{ edit: attributedEditOf({ name: 'left', ...request }), withinMs: 20_000 }];
     const ticket = { id: `${at.id} ${request.file}`, since: at.catalog.appliedIndex() };
     const outcomes: (EditOutcome | null)[] = [];
     processOf(stage, at).editor.request('take', { name: 'left', ticket, edits }, (taken) => {
@@ -178,9 +178,10 @@ function editInPause(stage: Stage): void {
 }
 
 export const editStories: Record<string, (stage: Stage) => void> = {
-  'an edit that its door has given up never lands': (stage) => givenUp(stage, { expires: false }),
+  'an edit that its forwarder has given up never lands': (stage) =>
+    givenUp(stage, { expires: false }),
   'an edit whose ticket has expired never lands': (stage) => givenUp(stage, { expires: true }),
-  'a door learns what its dead editor has made': editorDiesAfterCommit,
+  'a forwarder learns what its dead editor has made': editorDiesAfterCommit,
   'no entry comes for a state whose lease has ended': entryAfterLease,
   'a lease outweighs an old tombstone': (stage) => leaseBesideTombstone(stage, { restarts: false }),
   'a lease outlasts a restart': (stage) => leaseBesideTombstone(stage, { restarts: true }),

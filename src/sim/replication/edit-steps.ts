@@ -5,7 +5,7 @@ import type { EditOutcome } from '../../wire/edit-message.ts';
 import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { journal } from './edit-checks.ts';
-import { askDoor, type EditRequest } from './edit-users.ts';
+import { type EditRequest, submitEdit } from './edit-users.ts';
 import type { Stage } from './stage.ts';
 
 export const processOf = ({ fleet }: Stage, node: SimNode) =>
@@ -14,11 +14,11 @@ export const processOf = ({ fleet }: Stage, node: SimNode) =>
 /** Returns the function that waits for the answer. */
 export function begin(
   stage: Stage,
-  door: SimNode,
+  forwarder: SimNode,
   request: Partial<EditRequest> & { file: string },
 ) {
   const answers: EditOutcome[] = [];
-  askDoor(stage.fleet, processOf(stage, door), { name: journal, ...request }, (one) =>
+  submitEdit(stage.fleet, processOf(stage, forwarder), { name: journal, ...request }, (one) =>
     answers.push(one),
   );
   return (): EditOutcome => {
@@ -50,11 +50,11 @@ export function withName(
 export function stalled(
   stage: Stage,
   editor: SimNode,
-  door: SimNode,
+  forwarder: SimNode,
   request: Partial<EditRequest> = {},
 ) {
   const proposal = stage.fleet.delay(editor, 'edit propose');
-  const answer = begin(stage, door, { file: 'late', ...request });
+  const answer = begin(stage, forwarder, { file: 'late', ...request });
   stage.waitFor('the editor proposes', proposal.isCalled);
   return {
     answer,

@@ -11,7 +11,7 @@ import { isStoring } from '../../replication/plan/observed.ts';
 import { apiTokenRows } from '../../wire/api-token.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { EditOutcome } from '../../wire/edit-message.ts';
-import type { SignedEdit } from '../../wire/edit-protocol.ts';
+import type { AttributedEdit } from '../../wire/edit-protocol.ts';
 import { journal, scratchNames } from './edit-checks.ts';
 import type { Fleet } from './fleet.ts';
 import { blockOfFile } from './model-folders.ts';
@@ -27,7 +27,12 @@ export interface EditRequest {
   readonly withinMs?: Ms;
 }
 
-export function signedEditOf({ file, removes, hasKey, token = null }: EditRequest): SignedEdit {
+export function attributedEditOf({
+  file,
+  removes,
+  hasKey,
+  token = null,
+}: EditRequest): AttributedEdit {
   const cid = blockOfFile(file);
   return {
     changes: [removes ? { type: 'remove', path: file } : { type: 'put', path: file, cid, size: 1 }],
@@ -39,20 +44,24 @@ export function signedEditOf({ file, removes, hasKey, token = null }: EditReques
   };
 }
 
-/** `done` is never called if the door's process ends. */
-export function askDoor(
+/** `done` is never called if the forwarder's process ends. */
+export function submitEdit(
   fleet: Fleet,
-  door: ReplicaProcess,
+  forwarder: ReplicaProcess,
   request: EditRequest,
   done: (outcome: EditOutcome) => void = () => undefined,
 ): void {
   const { name, file, token = null, withinMs = 20_000 } = request;
   const onAnswer = name === journal ? fleet.edits.onAsked(file, token) : null;
-  door.editor.request('edit', { name, edit: signedEditOf(request), withinMs }, (outcome) => {
-    if (!outcome.ok) throw outcome.error;
-    onAnswer?.(outcome.value);
-    done(outcome.value);
-  });
+  forwarder.editor.request(
+    'edit',
+    { name, edit: attributedEditOf(request), withinMs },
+    (outcome) => {
+      if (!outcome.ok) throw outcome.error;
+      onAnswer?.(outcome.value);
+      done(outcome.value);
+    },
+  );
 }
 
 export function revoke(fleet: Fleet, at: ReplicaProcess, token: string): void {
@@ -88,7 +97,7 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
   let files = 0;
   let tokens = 0;
 
-  function anyDoor(): ReplicaProcess | null {
+  function anyForwarder(): ReplicaProcess | null {
     const nodes = world.nodes.filter(
       (node) => node.admitted && node.state() === 'running' && isStoring(node.certificate.role),
     );
@@ -96,9 +105,9 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
   }
 
   function ask(request: EditRequest): void {
-    const door = anyDoor();
-    if (door !== null)
-      askDoor(fleet, door, { ...request, withinMs: prng.pick([1000, 5000, 30_000]) });
+    const forwarder = anyForwarder();
+    if (forwarder !== null)
+      submitEdit(fleet, forwarder, { ...request, withinMs: prng.pick([1000, 5000, 30_000]) });
   }
 
   function write(): void {
@@ -111,7 +120,7 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
 
   function removeName(name: string): void {
     const commands = removalOf(fleet, name);
-    if (commands.length > 0) anyDoor()?.propose({ type: 'batch', commands }, () => undefined);
+    if (commands.length > 0) anyForwarder()?.propose({ type: 'batch', commands }, () => undefined);
   }
 
   function toggle(name: string): void {
@@ -126,15 +135,15 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
 
   function act(): void {
     const kind = prng.int(20);
-    const door = anyDoor();
+    const forwarder = anyForwarder();
     if (kind < 10) for (let burst = prng.pick([1, 1, 4]); burst > 0; burst--) write();
     else if (kind < 17) toggle(prng.pick(scratchNames));
     else if (kind < 18) removeName(prng.pick(scratchNames));
-    else if (kind < 19 && door !== null) revoke(fleet, door, `token${tokens++}`);
+    else if (kind < 19 && forwarder !== null) revoke(fleet, forwarder, `token${tokens++}`);
     else {
       // The leader does this for tickets that are old. Here they may be in use.
       const fence = { type: 'edit.fence', leases: 0, tickets: world.log.history().length } as const;
-      door?.propose(fence, () => undefined);
+      forwarder?.propose(fence, () => undefined);
     }
   }
 

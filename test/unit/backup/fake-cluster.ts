@@ -11,7 +11,7 @@ import { onTestFinished } from 'vitest';
 import { faultsOf } from '../../../src/backup/damage.ts';
 import { readHistory } from '../../../src/backup/history.ts';
 import { type BackupSource, makeSnapshot } from '../../../src/backup/make-snapshot.ts';
-import { claimRepository, openRepository } from '../../../src/backup/repository.ts';
+import { openOrInitRepository, openRepository } from '../../../src/backup/repository.ts';
 import { readList } from '../../../src/backup/snapshot-files.ts';
 import { withContents } from '../../../src/backup/stored-dags.ts';
 import type { Target } from '../../../src/backup/targets/api.ts';
@@ -67,7 +67,7 @@ export async function fakeCluster() {
 
   const source: BackupSource = {
     hold: async () => void bench.run(putRow('hold', {})),
-    mayPass: () => false,
+    isTransient: () => false,
     async backupFile() {
       const index = bench.catalog.appliedIndex();
       const { path } = writeSnapshot(join(scratch, 'catalog'), index, bench.catalog.dump());
@@ -192,7 +192,7 @@ export async function fakeCluster() {
       } = {},
     ) =>
       withWorkspace(join(scratch, 'cache'), async (workspace) =>
-        makeSnapshot(() => claimRepository(how.to ?? target, owner), how.from ?? source, {
+        makeSnapshot(() => openOrInitRepository(how.to ?? target, owner), how.from ?? source, {
           only: how.only ?? null,
           isNewGeneration: how.isNewGeneration ?? false,
           workspace,

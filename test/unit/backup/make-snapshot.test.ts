@@ -12,10 +12,10 @@ import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkPack } from '../../../src/backup/pack-check.ts';
 import {
-  claimRepository,
-  fittingPassphrase,
+  openOrInitRepository,
   openRepository,
   reopenRepository,
+  trimPassphraseIfNeeded,
 } from '../../../src/backup/repository.ts';
 import type { Target } from '../../../src/backup/targets/api.ts';
 import { openTarget } from '../../../src/backup/targets/open-target.ts';
@@ -143,7 +143,7 @@ test('a response that breaks off is continued, and a wrong block is refused', as
     isCut ||= cuts;
     if (cuts) throw new AgentError('unavailable', 'cut off');
   };
-  await fake.backUp({ from: { ...fake.source, readBlocks, mayPass: () => true } });
+  await fake.backUp({ from: { ...fake.source, readBlocks, isTransient: () => true } });
   expect([isCut, (await fake.restore()).roots]).toEqual([true, textsOf(root)]);
 
   const wrong = fake.leaf(99);
@@ -160,13 +160,13 @@ test('a wrong key, another cluster and a folder with other files are refused', a
     code: 'forbidden',
   });
   await expect(
-    claimRepository(fake.target, { ...owner, clusterId: 'f'.repeat(32) }),
+    openOrInitRepository(fake.target, { ...owner, clusterId: 'f'.repeat(32) }),
   ).rejects.toMatchObject({ code: 'cluster-mismatch' });
-  await expect(claimRepository(await openTarget(fake.scratch, {}), owner)).rejects.toThrow(
+  await expect(openOrInitRepository(await openTarget(fake.scratch, {}), owner)).rejects.toThrow(
     'but no key.age',
   );
   await expect(
-    claimRepository(await openTarget(join(fake.scratch, 'unmounted/a'), {}), owner),
+    openOrInitRepository(await openTarget(join(fake.scratch, 'unmounted/a'), {}), owner),
   ).rejects.toThrow('mount its disk');
   expect(filesBelow(fake.folder)).toEqual(before);
 });
@@ -256,6 +256,6 @@ test.each([
   ['it ends in a space ', 'it ends in a space '],
 ])('the key %j opens its target when it is given as %j', async (own, given) => {
   const { target } = await fakeCluster();
-  await claimRepository(target, { ...owner, passphrase: Buffer.from(own) });
-  expect(`${await fittingPassphrase(target, Buffer.from(given))}`).toBe(own);
+  await openOrInitRepository(target, { ...owner, passphrase: Buffer.from(own) });
+  expect(`${await trimPassphraseIfNeeded(target, Buffer.from(given))}`).toBe(own);
 });

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { createPrng } from '../../../src/base/prng.ts';
-import type { ShownLack } from '../../../src/cli/backup/shortfall-text.ts';
+import type { ShownShortfall } from '../../../src/cli/backup/shortfall-text.ts';
 import { filesBelow } from '../../e2e/shared/backup-target.ts';
 import { bytesIn, dayMs, type Files, fakeCluster, onDiskOf } from './fake-cluster.ts';
 import { harms, watchPacks } from './harms.ts';
@@ -57,7 +57,7 @@ async function createModel(seed: number) {
     const made = await fake.backUp({ isNewGeneration: isRenewalDue, ...how }).catch((thrown) => {
       if (!how.to || thrown.code !== 'disk-full') throw thrown;
     });
-    isRenewalDue = made?.room.isRenewalDue ?? false;
+    isRenewalDue = made?.space.isRenewalDue ?? false;
     await packs.note();
     const id = idsNow().find((one) => !catalogs.has(one));
     if (id === undefined) return;
@@ -128,7 +128,11 @@ async function createModel(seed: number) {
     return result;
   }
 
-  async function checkName(name: string, cid: string, lack: ShownLack | undefined): Promise<void> {
+  async function checkName(
+    name: string,
+    cid: string,
+    lack: ShownShortfall | undefined,
+  ): Promise<void> {
     const state = lack ? lack.savedCid : cid;
     const order = [...trees.keys()];
     expect(order.indexOf(state ?? '')).toBeGreaterThanOrEqual(order.indexOf(lastSaved[name] ?? ''));
@@ -168,14 +172,14 @@ async function createModel(seed: number) {
 
   async function check(): Promise<void> {
     const [snapshot, roots] = present([...catalogs].at(-1), 'a snapshot');
-    const lacking: ShownLack[] = (await unseen(() => fake.json('backup', 'verify'))).lacking;
+    const lacking: ShownShortfall[] = (await unseen(() => fake.json('backup', 'verify'))).lacking;
     const exit = lacking.length && 9;
     const whole = await unseen(() => forms.whole(roots));
     expect(whole).toMatchObject({ exit, snapshot, pins: Object.keys(roots).length });
     const missing = await unseen(() => forms.missing(roots));
     expect(missing.exit, missing.err).toBe(exit);
     // Only `verify` reads the older versions, and so knows whether they can stand in.
-    const told = (all: ShownLack[]) =>
+    const told = (all: ShownShortfall[]) =>
       all
         .map(
           ({ what, cid, savedCid, lost }) =>

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { readHistory } from '../../../src/backup/history.ts';
-import { giveUp, prune } from '../../../src/backup/prune.ts';
+import { deleteUnfinished, prune } from '../../../src/backup/prune.ts';
 import { planPrune } from '../../../src/backup/prune-plan.ts';
 import type { Target } from '../../../src/backup/targets/api.ts';
 import { withWorkspace } from '../../../src/backup/workspace.ts';
@@ -123,15 +123,15 @@ test('it shows what would go, asks for a name, and leaves foreign files', async 
 
 test('--keep-for asks for a new generation only when that frees room, and fits', async () => {
   const fake = await fakeCluster();
-  const isDue = async () => (await fake.backUp()).room.isRenewalDue;
+  const isDue = async () => (await fake.backUp()).space.isRenewalDue;
   await fake.setName('a', { x: fake.file(1) });
   const ids = await nights(fake, 3);
   expect(await pruned(fake, '--keep-for', '1d')).toMatchObject({ snapshotIds: [ids[0]], kept: [] });
   await fake.setName('a', { x: fake.file(2) });
   expect(await isDue()).toBe(false);
   await pruned(fake, '--keep-for', '1d');
-  const { room } = await fake.backUp({ to: onDiskOf(fake, bytesIn(fake.folder) + 30_000) });
-  expect(room).toEqual({
+  const { space } = await fake.backUp({ to: onDiskOf(fake, bytesIn(fake.folder) + 30_000) });
+  expect(space).toEqual({
     isRenewalDue: false,
     shortage: expect.stringContaining('for a new generation'),
   });
@@ -220,12 +220,12 @@ test('a new generation that does not fit is deleted, and the small runs go on', 
   await fake.backUp();
   const to = onDiskOf(fake, bytesIn(fake.folder) + 130_000);
   await expect(fake.backUp({ to, isNewGeneration: true })).rejects.toThrow('go on in generation 1');
-  expect(await giveUp(await fake.open(), 1)).toBe(false);
+  expect(await deleteUnfinished(await fake.open(), 1)).toBe(false);
   expect(readdirSync(fake.folder).sort()).toEqual(['g1', 'key.age']);
   fake.pin(fake.leaf(99));
   expect(await fake.backUp({ to })).toMatchObject({
     generation: 1,
-    room: { shortage: expect.stringContaining('for the next runs') },
+    space: { shortage: expect.stringContaining('for the next runs') },
   });
 });
 

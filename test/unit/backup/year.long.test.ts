@@ -31,8 +31,8 @@ test('the target stays under three times the content, and the last 30 nights res
   while (nights.length < 365) {
     for (let left = count / 100; left > 0; left--) change(prng.int(count));
     const docs = await fake.setName('docs', files);
-    const { manifest, room } = await fake.backUp(how);
-    if (room.isRenewalDue) {
+    const { manifest, space } = await fake.backUp(how);
+    if (space.isRenewalDue) {
       fake.clock.wallMs -= dayMs; // in the same night
       await fake.backUp({ ...how, isNewGeneration: true });
     }

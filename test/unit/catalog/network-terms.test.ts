@@ -50,8 +50,8 @@ test('the pin of a share is not looked up', async () => {
   expect([pinOf(inner)?.bytes, originsOf(inner)]).toEqual([null, null]);
 });
 
-type Door = (call: ReturnType<typeof setUp>['call'], root: string) => Promise<{ status: number }>;
-const doors: Record<string, Door> = {
+type Api = (call: ReturnType<typeof setUp>['call'], root: string) => Promise<{ status: number }>;
+const apis: Record<string, Api> = {
   'a pin of a path in a name': (call) => call('PUT', '/v1/pins/@private%2Fin', {}),
   'a pin of a path in a CID': (call, root) => call('PUT', `/v1/pins/${root}%2Fin`, {}),
   'a list of pins': (call) => call('POST', '/v1/pins/batch', { pin: [{ cid: '@private/in' }] }),
@@ -59,14 +59,14 @@ const doors: Record<string, Door> = {
   'a pinning request': (call) => call('POST', '/pinning/pins', { cid: '@private/in' }),
 };
 
-test.each(Object.entries(doors))('the inner CID of %s is not looked up', async (_, door) => {
+test.each(Object.entries(apis))('the inner CID of %s is not looked up', async (_, api) => {
   for (const isShared of [false, true]) {
     const { call, set, store, pinOf, originsOf } = setUp();
     const { root, cids } = await store({ 'in/a': 'one' });
     const inner = cids.in ?? '';
     await set('private', root);
     if (isShared) await call('POST', '/v1/shares', { path: `${root}/in`, ttlSeconds: 60 });
-    expect((await door(call, root)).status).toBeLessThan(300);
+    expect((await api(call, root)).status).toBeLessThan(300);
     expect([pinOf(inner)?.bytes, originsOf(inner)]).toEqual([null, null]);
   }
 });

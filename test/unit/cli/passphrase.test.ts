@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { claimRepository } from '../../../src/backup/repository.ts';
+import { openOrInitRepository } from '../../../src/backup/repository.ts';
 import { openTarget } from '../../../src/backup/targets/open-target.ts';
 import { withRepository } from '../../../src/cli/backup/target-options.ts';
 import type { Io } from '../../../src/cli/io.ts';
@@ -35,7 +35,11 @@ test.each([
     const { home, write } = scratchHome();
     const from = join(home, 'target');
     const clusterId = 'a'.repeat(32);
-    await claimRepository(await openTarget(from, {}), { passphrase, clusterId, workFactor: 2 });
+    await openOrInitRepository(await openTarget(from, {}), {
+      passphrase,
+      clusterId,
+      workFactor: 2,
+    });
     function open(key: Buffer): Promise<string> {
       write('key', key);
       const io = { env: { XDG_CACHE_HOME: home } } as unknown as Io;

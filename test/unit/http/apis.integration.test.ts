@@ -1,4 +1,4 @@
-/** One table of requests runs through every door that can express it, and gives the same pins. */
+/** One table of requests runs through every API that can express it, and gives the same pins. */
 
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
@@ -13,11 +13,11 @@ import type { PinFields } from '../../../src/wire/pin-fields.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { featuresOf } from '../features.ts';
-import { type Call, type Door, file, pinDoors, unpinDoors } from './apis.ts';
+import { type Api, type Call, file, pinApis, unpinApis } from './apis.ts';
 import { createTestAgent, token, useEngine } from './test-agent.ts';
 
 const place = await createEnginePlace();
-const { engine } = await place.open('doors');
+const { engine } = await place.open('apis');
 afterAll(() => place.close());
 
 const members = [{ disk: 'ssd' }, {}, {}].map((tags, at) => {
@@ -90,16 +90,16 @@ interface Case extends Setting {
   readonly gives?: object | null;
   /** A part of the refusal. The pin then stays as it was. */
   readonly refused?: string | RegExp;
-  /** Leaves out doors that take the fields, and still can't say this. */
-  readonly unless?: (door: Door, name: string) => boolean;
+  /** Leaves out APIs that take the fields, and still can't say this. */
+  readonly unless?: (api: Api, name: string) => boolean;
 }
 
 const later = '2100-01-01T00:00:00.000Z';
 const withinTheHour = new Date(Date.now() + 1_800_000).toISOString();
 const onSsd = { on: ['disk=ssd'], min: 1, max: 1 };
-const hasNoTags = (_: Door, name: string) => name.startsWith('ipfs-cluster');
+const hasNoTags = (_: Api, name: string) => name.startsWith('ipfs-cluster');
 /** ipfs-cluster's request states every field, and an upload is judged before its CID is known. */
-const knowsNoPin = (door: Door, name: string) => hasNoTags(door, name) || door.uploads === true;
+const knowsNoPin = (api: Api, name: string) => hasNoTags(api, name) || api.uploads === true;
 
 const pinCases: Record<string, Case> = {
   'a new pin has the usual copies and keeps its spelling': {
@@ -160,7 +160,7 @@ const pinCases: Record<string, Case> = {
     as: '@other',
     fields: { name: 'mine' },
     gives: { name: 'mine' },
-    unless: (door) => door.holds === true,
+    unless: (api) => api.holds === true,
   },
   'a name that does not exist': { as: '@nothing', refused: 'no name nothing' },
   'no CID': { as: 'nonsense', refused: 'It takes a CID' },
@@ -196,30 +196,30 @@ async function check(one: Case, call: Call): Promise<void> {
 
 describe.each(Object.entries(pinCases))('pinning with %s', (_, one) => {
   const { as = file.v0, fields = {}, unless } = one;
-  const doors = Object.entries(pinDoors).filter(
-    ([name, door]) =>
-      Object.keys(fields).every((field) => door.takes.includes(field as keyof PinFields)) &&
-      (as === file.v0 || !door.uploads) &&
-      !unless?.(door, name),
+  const apis = Object.entries(pinApis).filter(
+    ([name, api]) =>
+      Object.keys(fields).every((field) => api.takes.includes(field as keyof PinFields)) &&
+      (as === file.v0 || !api.uploads) &&
+      !unless?.(api, name),
   );
-  test.each(doors)('through %s', (_, door) => check(one, door.call({ as, fields })));
+  test.each(apis)('through %s', (_, api) => check(one, api.call({ as, fields })));
 });
 
 describe.each(Object.entries(unpinCases))('unpinning %s', (_, one) => {
-  test.each(Object.entries(unpinDoors))('through %s', (_, callOf) =>
+  test.each(Object.entries(unpinApis))('through %s', (_, callOf) =>
     check(one, callOf(one.as ?? file.v0)),
   );
 });
 
 describe('a repeat with the same key', () => {
-  const ours = Object.entries(pinDoors).filter(([, door]) => door.takes.includes('everywhere'));
+  const ours = Object.entries(pinApis).filter(([, api]) => api.takes.includes('everywhere'));
   const batchOf = (body: object): Call => {
     return { port: 'api', method: 'POST', url: '/v1/pins/batch', body };
   };
 
-  test.each(ours)('through %s succeeds, although the rules refuse it by now', async (_, door) => {
+  test.each(ours)('through %s succeeds, although the rules refuse it by now', async (_, api) => {
     const { send, pinOf } = await setUp({});
-    const call = door.call({ as: file.v0, fields: { min: 2 } });
+    const call = api.call({ as: file.v0, fields: { min: 2 } });
     expect(await send(call, 'key')).toBeNull();
     await send({ port: 'api', method: 'PUT', url: `/v1/pins/${file.cid}`, body: onSsd });
     const changed = pinOf();
@@ -230,7 +230,7 @@ describe('a repeat with the same key', () => {
 
   test.each(['DELETE /v1/pins', 'a batch'])('through %s has removed its pin', async (name) => {
     const { send } = await setUp({ pinned: {} });
-    const call = present(unpinDoors[name], name)(file.cid);
+    const call = present(unpinApis[name], name)(file.cid);
     expect([await send(call, 'key'), await send(call, 'key')]).toEqual([null, null]);
   });
 
@@ -253,7 +253,7 @@ test('an add of content that is new to its node still obeys the pin that exists'
     addCar: async (...given) => (await addCar(...given)).map((root) => ({ ...root, isNew: true })),
   };
   const add = (fields: PinFields) =>
-    send(present(pinDoors['POST /v1/content'], 'the door').call({ as: file.v0, fields }));
+    send(present(pinApis['POST /v1/content'], 'the API').call({ as: file.v0, fields }));
   expect(await add({ min: 2 })).toMatch('allows only n1');
   expect(await add({ name: 'notes' })).toBeNull();
   expect(pinOf()).toMatchObject({ ...onSsd, name: 'notes' });
@@ -261,7 +261,7 @@ test('an add of content that is new to its node still obeys the pin that exists'
 
 test("a task shows a sync's entry, and nothing of its name", async () => {
   const { agent, send } = await setUp({});
-  await send(present(pinDoors.sync, 'sync').call({ as: file.v0, fields: {} }));
+  await send(present(pinApis.sync, 'sync').call({ as: file.v0, fields: {} }));
   expect(agent.tasks().map(({ result }) => result)).toEqual([
     {
       task: expect.any(String),

@@ -12,7 +12,7 @@ export const file = {
 };
 
 export interface Request {
-  /** How the file is named. A door that uploads it can say only `v0`. */
+  /** How the file is named. An API that uploads it can say only `v0`. */
   readonly as: string;
   readonly fields: PinFields;
 }
@@ -25,7 +25,7 @@ export interface Call {
   readonly type?: string;
 }
 
-export interface Door {
+export interface Api {
   /** The fields that it can express. */
   readonly takes: readonly (keyof PinFields)[];
   readonly uploads?: true;
@@ -64,13 +64,13 @@ const car = {
   body: Buffer.concat([carHeader([root]), sectionHead(root.bytes, file.block.length), file.block]),
 };
 
-const ours: Door['takes'] = ['name', 'min', 'max', 'on', 'everywhere', 'labels', 'expiresAt'];
-const clusters: Door['takes'] = ['name', 'min', 'max', 'on', 'labels', 'expiresAt'];
+const ours: Api['takes'] = ['name', 'min', 'max', 'on', 'everywhere', 'labels', 'expiresAt'];
+const clusters: Api['takes'] = ['name', 'min', 'max', 'on', 'labels', 'expiresAt'];
 const api = (method: Call['method'], url: string, more: Partial<Call> = {}): Call => {
   return { port: 'api', method, url, ...more };
 };
 
-export const pinDoors: Record<string, Door> = {
+export const pinApis: Record<string, Api> = {
   'PUT /v1/pins': {
     takes: ours,
     call: ({ as, fields }) => api('PUT', `/v1/pins/${as}`, { body: fields }),
@@ -135,7 +135,7 @@ export const pinDoors: Record<string, Door> = {
   },
 };
 
-export const unpinDoors: Record<string, (as: string) => Call> = {
+export const unpinApis: Record<string, (as: string) => Call> = {
   'DELETE /v1/pins': (as) => api('DELETE', `/v1/pins/${as}`),
   'a batch': (as) => api('POST', '/v1/pins/batch', { body: { unpin: [as] } }),
   "ipfs-cluster's unpin": (as) => ({ port: 'cluster', method: 'DELETE', url: `/pins/${as}` }),

@@ -1,4 +1,4 @@
-/** One table of writes to a name runs through every door that edits names, with the same outcome. */
+/** One table of writes to a name runs through every API that edits names, with the same outcome. */
 import { text } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createDialect } from '../../../src/http/compat/kubo/dialect.ts';
@@ -16,7 +16,7 @@ type Target = Awaited<ReturnType<Opened['targetOf']>>;
 const content = 'x'.repeat(1000);
 
 /** Writes `content` to a path of the name `home`. Returns the text of the refusal, or null. */
-type Door = (opened: Opened, target: Target, path: string) => Promise<string | null>;
+type Api = (opened: Opened, target: Target, path: string) => Promise<string | null>;
 
 async function inject({ agent }: Opened, { token }: Target, url: string, isKubo: boolean) {
   const onBug = (bug: unknown): never => expect.fail(String(bug));
@@ -40,7 +40,7 @@ async function inject({ agent }: Opened, { token }: Target, url: string, isKubo:
 
 const refusalIn = ({ ok, text }: { ok: boolean; text: string }) => (ok ? null : text);
 
-const doors: Record<string, Door> = {
+const apis: Record<string, Api> = {
   'PUT /v1/names': (opened, target, path) =>
     inject(opened, target, `/v1/names/home/files/${path}`, false),
   // Only a token for one name makes that name the root of these commands.
@@ -78,7 +78,7 @@ const cases: Record<string, Case> = {
 };
 
 describe.each(Object.entries(cases))('a write with %s', (_, { path = 'new', ...one }) => {
-  test.each(Object.entries(doors))('through %s', async (_, door) => {
+  test.each(Object.entries(apis))('through %s', async (_, api) => {
     const opened = await open();
     const { agent, root } = opened;
     await opened.send('PUT /home/file');
@@ -87,7 +87,7 @@ describe.each(Object.entries(cases))('a write with %s', (_, { path = 'new', ...o
       ...one.settings,
     }));
     const before = root();
-    const refusal = await door(opened, await opened.targetOf(one.token), path);
+    const refusal = await api(opened, await opened.targetOf(one.token), path);
     if (one.refused === undefined) {
       expect(refusal).toBeNull();
       expect(await text(agent.reads.cat(`${root()}`, path))).toBe(content);

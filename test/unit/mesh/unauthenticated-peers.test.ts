@@ -39,7 +39,7 @@ test('where every stranger has an address of its own the oldest goes', () => {
 });
 
 /** Links over a host of which only the connections are there. */
-function doorOf(members: readonly string[]) {
+function listenerOf(members: readonly string[]) {
   const forgotten: string[] = [];
   const peerStore = { delete: async (peer: PeerId) => forgotten.push(peer.toString()) };
   const host = Object.assign(new EventTarget(), { peerStore });
@@ -74,7 +74,7 @@ function doorOf(members: readonly string[]) {
 }
 
 test('without a certificate nobody fills the node; members find room, each for a few', () => {
-  const { links, turnedAway, come } = doorOf(['m1', 'm2']);
+  const { links, turnedAway, come } = listenerOf(['m1', 'm2']);
   for (let i = 0; i < 600; i++) come(`stranger${i}`);
   expect(links.all()).toHaveLength(unauthenticatedMax);
   expect(turnedAway).toHaveLength(600 - unauthenticatedMax);
@@ -86,7 +86,7 @@ test('without a certificate nobody fills the node; members find room, each for a
 });
 
 test('however many come and go, few are remembered, here and by libp2p', async () => {
-  const { links, forgotten, come } = doorOf([]);
+  const { links, forgotten, come } = listenerOf([]);
   const peers: string[] = [];
   for (let i = 0; i < 1030; i++)
     peers.push(peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString());
@@ -96,7 +96,7 @@ test('however many come and go, few are remembered, here and by libp2p', async (
 });
 
 test('whom this node dialled itself is never sent away', () => {
-  const { links, come } = doorOf([]);
+  const { links, come } = listenerOf([]);
   for (let i = 0; i < 2 * unauthenticatedMax; i++) come(`seed${i}`, 'outbound');
   expect(links.all()).toHaveLength(2 * unauthenticatedMax);
 });

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, describe, expect, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
-import { lendingOf } from '../../../src/catalog/names.ts';
+import { fallbackOf } from '../../../src/catalog/names.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import type { Rights } from '../../../src/node/access/api.ts';
 import { CopiesTimeout } from '../../../src/replication/copy-waits.ts';
@@ -123,10 +123,10 @@ test("puts keep the previous version's files served, and a removal ends that", a
   await call('PUT', '/v1/names/home', { cid: second.cid });
   await put('index.html', 'newer');
   await put('more.html', 'more');
-  expect(lendingOf(present(record(), 'the name'))?.cid).toBe(first.cid);
+  expect(fallbackOf(present(record(), 'the name'))?.cid).toBe(first.cid);
   await agent.pinset.names.edit(owner, { name: 'home' }, [{ type: 'remove', path: 'more.html' }]);
   await put('last.html', 'last');
-  expect(lendingOf(present(record(), 'the name'))).toBeNull();
+  expect(fallbackOf(present(record(), 'the name'))).toBeNull();
 });
 
 test("a user's own pin is listed, although it has the name and the expiry of an upload", async () => {

@@ -74,7 +74,7 @@ test.each<[Partial<NameSettings>, string[]]>([
   [{ domain: 'shop.example.org' }, ['shop.example.org', 'shop']],
 ])('the settings %j claim %j', (settings, ids) => {
   const change = { before: settingsDefault, after: { ...settingsDefault, ...settings } };
-  expect(rules.claimsOfName('site', change, 'example.org').map(({ id }) => id)).toEqual(ids);
+  expect(rules.newAddressesOf('site', change, 'example.org').map(({ id }) => id)).toEqual(ids);
 });
 
 test.each<[Partial<PinRecord> | null, string[], number | string]>([

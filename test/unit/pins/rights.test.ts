@@ -1,4 +1,4 @@
-/** The operations on names and shares refuse a caller by themselves, without any door. */
+/** The operations on names and shares refuse a caller by themselves, without any API. */
 import { expect, test } from 'vitest';
 import type { Rights } from '../../../src/node/access/api.ts';
 import { createTestAgent } from '../http/test-agent.ts';

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import type { AddEntry } from '../../../src/content/api.ts';
 import { carFilesOf } from '../../../src/content/thread/part-stream.ts';
-import { createKeeper } from '../../../src/replication/relay/receiver.ts';
+import { createReceiver } from '../../../src/replication/relay/receiver.ts';
 import { createRelay, type WantedRelay } from '../../../src/replication/relay/sender.ts';
 import { encode } from '../../../src/wire/cbor.ts';
 import { decodeNodeMessage } from '../../../src/wire/node-message.ts';
@@ -22,9 +22,9 @@ const read = { timeoutMs: 10_000 };
 
 /** The member `silent` does not answer, and `roomy` has the engine. */
 async function setUp({ hasRoom = false } = {}) {
-  const { engine } = await place.open('keeper');
+  const { engine } = await place.open('receiver');
   const seen = { largestBytes: 0, limitedBytes: 0, steps: [] as string[] };
-  const keep = createKeeper({
+  const receive = createReceiver({
     engine,
     prepare: ({ cid }) => engine.prepare({ cid, blocks: [], lease: { name: '', index: 0 } }),
   });
@@ -42,7 +42,7 @@ async function setUp({ hasRoom = false } = {}) {
       const body = encode(request);
       seen.largestBytes = Math.max(seen.largestBytes, body.length);
       seen.steps.push(request.step.type);
-      const answer = await keep('full', decodeNodeMessage('relay', relaySchema, body));
+      const answer = await receive('full', decodeNodeMessage('relay', relaySchema, body));
       return decodeNodeMessage('answer', relayAnswerSchema, encode(answer));
     },
   });

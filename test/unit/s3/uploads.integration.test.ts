@@ -14,7 +14,7 @@ import {
 } from '../../../src/catalog/upload-rows.ts';
 import type { Rights } from '../../../src/node/access/api.ts';
 import { firstAllocation } from '../../../src/replication/plan/first-allocation.ts';
-import { endForgottenUploads } from '../../../src/s3/upload-cleanup.ts';
+import { endAbandonedUploads } from '../../../src/s3/upload-cleanup.ts';
 import type { UploadName } from '../../../src/s3/uploads.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { createTestAgent, useEngine } from '../http/test-agent.ts';
@@ -185,7 +185,7 @@ test("the leader ends old and half-ended uploads, by a majority's clocks and out
   const parts = [await put(upload, 'one'), await put(closed, 'one'), await put(old, 'one')];
   agent.bench.run(uploadRows.remove(uploadRowId(closed)));
   const afterRound = (how: object) =>
-    endForgottenUploads({ ...agent, ...how }).then(() => arePinned(...parts));
+    endAbandonedUploads({ ...agent, ...how }).then(() => arePinned(...parts));
   const all = [true, true, true];
   expect(await afterRound({ leader: () => ({ acting: false }) })).toEqual(all);
   expect(await afterRound({ operations: { paused: async () => ({}) } })).toEqual(all);

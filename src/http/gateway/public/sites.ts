@@ -10,7 +10,7 @@ import { wrongField } from '../../../base/problem-error.ts';
 import { validatorOf } from '../../../base/validation.ts';
 import { furtherDomainsOf, type NameRecord } from '../../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
-import { lendingVersionOf } from '../../../names/rules.ts';
+import { fallbackVersionOf } from '../../../names/rules.ts';
 import { inlinedDomainOf, labelCharactersMax, subdomainOf } from '../../../publish/address.ts';
 import type { PublicContent } from '../../../publish/content.ts';
 import { asciiDomain, domainPattern } from '../../../wire/domain.ts';
@@ -114,8 +114,8 @@ export function createSites(
 
   function mountOf(record: NameRecord | null) {
     if (record === null) return cachingOfCids;
-    const lending = lendingVersionOf(record, Date.now());
-    const previous = lending === null ? null : startOf(lending);
+    const fallback = fallbackVersionOf(record, Date.now());
+    const previous = fallback === null ? null : startOf(fallback);
     const isFilesOnly = !record.settings.listing;
     return { ...cachingOfNames, open: openVersionOf(record), isFilesOnly, previous };
   }

@@ -36,7 +36,7 @@ import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
 import { signStatement } from '../signatures.ts';
 import { mustLetIn } from '../trust-anchors.ts';
-import { authorityRequest, type CaKeyStore, keeperRequest } from './key-store.ts';
+import { authorityRequest, type CaKeyStore, keyProofRequest } from './key-store.ts';
 import { createNameReservations } from './name-reservations.ts';
 import { createRevoke } from './revocation.ts';
 import { createRoles, type RolesDeps } from './roles.ts';
@@ -280,7 +280,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   }
 
   deps.peers.serve(authorityRequest, 'master', onAuthority);
-  deps.peers.serve(keeperRequest, 'member', deps.keyStore.vouch);
+  deps.peers.serve(keyProofRequest, 'member', deps.keyStore.vouch);
   deps.peers.serve('enrol', 'nothing', onEnrol);
   deps.peers.serve('renew', 'nothing', onRenew);
   const revoke = createRevoke({

@@ -16,7 +16,7 @@ import {
   type AuthorityPair,
   authorityPairSchema,
   encodeEnrolment,
-  keeperSchema,
+  keyProofSchema,
 } from '../../../wire/enrolment.ts';
 import type { EmitEvent } from '../../../wire/event.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
@@ -34,7 +34,7 @@ const askTimeoutMs: Ms = 5000;
 /** A master's request for the secret key. Only masters get an answer. */
 export const authorityRequest = 'authority';
 /** Any member's request for proof that this master has the key and will keep it. */
-export const keeperRequest = 'authority-keeper';
+export const keyProofRequest = 'authority-keeper';
 /** The most refusals that one message lists. */
 const whysMax = 8;
 
@@ -145,8 +145,8 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   /** Asks for a proof, because member records don't show who has fetched the key or is running. */
   async function whyNobody(masters: readonly PeerId[]): Promise<string | null> {
     try {
-      await askOneOf(masters, keeperRequest, async (answer) => {
-        const { x, proof } = decodeNodeMessage('authority keeper', keeperSchema, answer);
+      await askOneOf(masters, keyProofRequest, async (answer) => {
+        const { x, proof } = decodeNodeMessage('authority keeper', keyProofSchema, answer);
         mustBeNewest(x);
         await mustProve(x, proof);
       });

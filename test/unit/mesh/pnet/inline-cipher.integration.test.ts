@@ -44,10 +44,10 @@ async function connect(): Promise<Pair> {
     upgradeOutbound: protect,
   } as unknown as Upgrader;
   const transport = tcp()({ logger: { forComponent: () => silent } });
-  const door = transport.createListener({ upgrader });
-  await door.listen(multiaddr('/ip4/127.0.0.1/tcp/0'));
-  ends.push(() => door.close());
-  const [address] = door.getAddrs();
+  const tcpListener = transport.createListener({ upgrader });
+  await tcpListener.listen(multiaddr('/ip4/127.0.0.1/tcp/0'));
+  ends.push(() => tcpListener.close());
+  const [address] = tcpListener.getAddrs();
   if (address === undefined) throw new Error('it listens nowhere');
   const signal = AbortSignal.timeout(60_000);
   const dialled: unknown = await transport.dial(address, { upgrader, signal });

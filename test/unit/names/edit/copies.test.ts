@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
 import type { EditCalls, EditView, Holders } from '../../../../src/names/edit/api.ts';
-import { createCopying, type Gathering, silentMs } from '../../../../src/names/edit/copies.ts';
+import { type CopyRequest, createReplicator, silentMs } from '../../../../src/names/edit/copies.ts';
 import { catalogQueryOf } from '../../../../src/replication/machine/catalog-calls.ts';
 import { createRuntime, immediately } from '../../../../src/replication/machine/runtime.ts';
 import type { Prepare } from '../../../../src/wire/edit-protocol.ts';
@@ -16,8 +16,8 @@ type Answer = CopyStatus | ErrorCode | 'silent';
 type Script = Record<string, Answer[]>;
 
 interface Services {
-  gather(args: Gathering): object;
-  gatherAll(args: Gathering[]): unknown;
+  replicate(args: CopyRequest): object;
+  gatherAll(args: CopyRequest[]): unknown;
 }
 
 const limitMs = 5000;
@@ -25,15 +25,15 @@ const limited = { isSendLimited: () => true };
 
 function startCopying(script: Script, view: Partial<EditView> = {}) {
   const { runtime, machineOf } = createRuntime<EditCalls>();
-  const copying = createCopying({ ...viewOf(view), runtime, query: catalogQueryOf(runtime) });
+  const replicator = createReplicator({ ...viewOf(view), runtime, query: catalogQueryOf(runtime) });
   const machine = machineOf<Services, never>({
     start: () => undefined,
     onEvent: () => undefined,
     onSuspended: () => undefined,
     services: {
-      gatherAll: (all) => runtime.all(all.map(copying.gather)),
-      *gather(gathering) {
-        return { ...(yield* copying.gather(gathering)), atMs: runtime.nowMs() };
+      gatherAll: (all) => runtime.all(all.map(replicator.replicate)),
+      *replicate(gathering) {
+        return { ...(yield* replicator.replicate(gathering)), atMs: runtime.nowMs() };
       },
     },
   });
@@ -53,15 +53,15 @@ function startCopying(script: Script, view: Partial<EditView> = {}) {
     cid: string,
     holders: Partial<Holders> = {},
     blocks: Prepare['blocks'] = [],
-  ): Gathering => ({
+  ): CopyRequest => ({
     stream: 'home',
     request: { cid, blocks, wantedBy: { name: 'home', index: 1 } },
     holders: { needed: 2, chosen: ['a', 'b'], leaving: [], spares: ['c'], ...holders },
-    goesOn: () => running.clock.monoMs < limitMs,
+    keepWaiting: () => running.clock.monoMs < limitMs,
   });
-  const gather = (...given: Parameters<typeof gatheringOf>) =>
-    running.ask('gather', gatheringOf(...given));
-  return { ...running, copying, gather, gatheringOf, requests, requestsTo };
+  const replicate = (...given: Parameters<typeof gatheringOf>) =>
+    running.ask('replicate', gatheringOf(...given));
+  return { ...running, replicator, replicate, gatheringOf, requests, requestsTo };
 }
 
 const fetching = (bytesDone: number, lastError: string | null = null) =>
@@ -79,9 +79,9 @@ test.each<[string, Script, Partial<EditView>, string, string, number]>([
   ['one stops fetching', { b: [fetching(1), 'silent'] }, {}, 'ac', '', silentMs],
   ['one is unreachable', { b: ['silent'] }, { isReachable: (peer) => peer !== 'b' }, 'ac', '', 0],
 ])('a DAG gets two whole copies if %s', (_, script, view, confirmed, failed, atMs) => {
-  const { gather, pass, clock, requestsTo } = startCopying(script, view);
+  const { replicate, pass, clock, requestsTo } = startCopying(script, view);
   clock.monoMs = 2000;
-  const result = gather('s');
+  const result = replicate('s');
   pass(limitMs);
   expect(result()).toEqual({
     confirmed: [...confirmed],
@@ -110,16 +110,16 @@ test.each<[string, Script, string, boolean, number]>([
     silentMs,
   ],
 ])('it lacks copies if %s', (_, script, code, isFinal, atMs) => {
-  const { gather, pass } = startCopying(script);
-  const result = gather('s');
+  const { replicate, pass } = startCopying(script);
+  const result = replicate('s');
   pass(limitMs);
   expect(result()).toMatchObject({ refusal: { code }, isFinal, atMs });
 });
 
 test('a refusal gives the cause on each holder', () => {
   const script: Script = { b: [fetching(1), 'silent'], c: [full], d: ['silent'], e: ['stopped'] };
-  const { gather, pass } = startCopying(script);
-  const result = gather('s', { spares: [...'cde'] });
+  const { replicate, pass } = startCopying(script);
+  const result = replicate('s', { spares: [...'cde'] });
   pass(limitMs);
   const message =
     'the edit was not made: 1 of the 2 copies that it needs are stored; ' +
@@ -129,7 +129,7 @@ test('a refusal gives the cause on each holder', () => {
 });
 
 test.each([[[]], [['a']]])('the holders %j are too few, but more may come', (chosen) => {
-  expect(startCopying({}).gather('s', { chosen, spares: [] })()).toMatchObject({
+  expect(startCopying({}).replicate('s', { chosen, spares: [] })()).toMatchObject({
     refusal: { code: 'unavailable', message: expect.stringContaining('no further node') },
     isFinal: false,
   });
@@ -137,13 +137,13 @@ test.each([[[]], [['a']]])('the holders %j are too few, but more may come', (cho
 
 test('no spare is asked while a holder answers, or waits for the send limit', () => {
   const waiting = startCopying({ b: ['silent'] }, limited);
-  waiting.gather('s');
+  waiting.replicate('s');
   waiting.pass(2 * silentMs);
   expect(waiting.requestsTo('c')).toEqual([]);
 
   const slow = startCopying({ b: [fetching(1)] });
   slow.hold('prepare');
-  const result = slow.gather('s');
+  const result = slow.replicate('s');
   slow.pass(silentMs - 100);
   slow.answerHeld();
   slow.pass(silentMs - 100);
@@ -151,60 +151,60 @@ test('no spare is asked while a holder answers, or waits for the send limit', ()
 });
 
 test('a slow holder keeps its state in use, and then gets only the newest', () => {
-  const { gather, copying, release, requestsTo } = startCopying({ b: ['silent'] });
-  for (const cid of 'stu') gather(cid, { needed: 1 }, [{ cid, bytes: new Uint8Array(1) }]);
-  expect(copying.inUse('home')).toEqual(new Set('s'));
+  const { replicate, replicator, release, requestsTo } = startCopying({ b: ['silent'] });
+  for (const cid of 'stu') replicate(cid, { needed: 1 }, [{ cid, bytes: new Uint8Array(1) }]);
+  expect(replicator.inUse('home')).toEqual(new Set('s'));
   release();
   expect(requestsTo('b')).toMatchObject([
     { cid: 's', blocks: [{ cid: 's' }] },
     { cid: 'u', blocks: [{ cid: 't' }, { cid: 'u' }] },
   ]);
-  expect(copying.inUse('home')).toEqual(new Set());
+  expect(replicator.inUse('home')).toEqual(new Set());
 });
 
 test('the answer for an earlier state does not count for the next', () => {
-  const { gather, copying, answerHeld } = startCopying({ b: ['silent', 'silent'] });
-  gather('s', { needed: 1 });
-  const result = gather('t');
+  const { replicate, replicator, answerHeld } = startCopying({ b: ['silent', 'silent'] });
+  replicate('s', { needed: 1 });
+  const result = replicate('t');
   answerHeld();
   expect(result()).toBeUndefined();
-  expect(copying.inUse('home')).toEqual(new Set('t'));
+  expect(replicator.inUse('home')).toEqual(new Set('t'));
 });
 
 test('of two states that come in one step, the later one is sent and in use', () => {
-  const { ask, gatheringOf, copying, requestsTo } = startCopying({ b: ['silent'] });
+  const { ask, gatheringOf, replicator, requestsTo } = startCopying({ b: ['silent'] });
   ask('gatherAll', [gatheringOf('s'), gatheringOf('t')]);
   expect(requestsTo('b')).toMatchObject([{ cid: 't' }]);
-  expect(copying.inUse('home')).toEqual(new Set('t'));
+  expect(replicator.inUse('home')).toEqual(new Set('t'));
 });
 
 test('among thousands of streams, only the least recently used are forgotten', () => {
-  const { ask, gather, gatheringOf, copying } = startCopying({});
+  const { ask, replicate, gatheringOf, replicator } = startCopying({});
   const idle = gatheringOf('s', { chosen: [], spares: [] });
-  ask('gather', { ...gatheringOf('s'), stream: 'old' });
+  ask('replicate', { ...gatheringOf('s'), stream: 'old' });
   for (const round of 'xy') {
-    gather('s');
+    replicate('s');
     ask(
       'gatherAll',
       Array.from({ length: 2100 }, (_, at) => ({ ...idle, stream: round + at })),
     );
   }
-  expect(['old', 'home'].map((stream) => copying.isInStep(stream, 'a'))).toEqual([false, true]);
+  expect(['old', 'home'].map((stream) => replicator.isInSync(stream, 'a'))).toEqual([false, true]);
 });
 
 test('a holder is in step until a state fails on it', () => {
-  const { gather, copying } = startCopying({ b: [copyOf('pinned'), 'stopped'] });
-  gather('s');
-  expect(copying.isInStep('home', 'b')).toBe(true);
-  gather('t');
-  expect(copying.isInStep('home', 'b')).toBe(false);
+  const { replicate, replicator } = startCopying({ b: [copyOf('pinned'), 'stopped'] });
+  replicate('s');
+  expect(replicator.isInSync('home', 'b')).toBe(true);
+  replicate('t');
+  expect(replicator.isInSync('home', 'b')).toBe(false);
 });
 
 test('of a DAG in several requests, only the last answer counts', () => {
   const whole = copyOf('pinned');
-  const { gather, release, requests } = startCopying({ a: [whole, 'silent'] });
+  const { replicate, release, requests } = startCopying({ a: [whole, 'silent'] });
   const blocks = [...'xyz'].map((cid) => ({ cid, bytes: new Uint8Array(200_000) }));
-  const result = gather('s', { needed: 1, chosen: ['a'] }, blocks);
+  const result = replicate('s', { needed: 1, chosen: ['a'] }, blocks);
   expect(result()).toBeUndefined();
   release();
   expect(result()).toMatchObject({ confirmed: ['a'] });
@@ -222,21 +222,24 @@ test.each<[string, Answer[], Partial<EditView>, boolean]>([
   ['has failed since', [fetching(1), copyOf('failed')], {}, false],
   ['has refused since', [fetching(1), 'stopped'], {}, false],
 ])('whether a holder that %s advances', (_, answers, view, advances) => {
-  const { gather, copying, clock } = startCopying({ b: answers }, view);
+  const { replicate, replicator, clock } = startCopying({ b: answers }, view);
   clock.monoMs = 10;
-  gather('s');
-  expect([9, 10].map((sinceMs) => copying.hasAdvanced('home', sinceMs))).toEqual([advances, false]);
+  replicate('s');
+  expect([9, 10].map((sinceMs) => replicator.hasAdvanced('home', sinceMs))).toEqual([
+    advances,
+    false,
+  ]);
 });
 
 test('a closed stream renews no lease, and a new one may have its name', () => {
-  const { gather, copying, hold, release, requests } = startCopying({ b: [fetching(1)] });
+  const { replicate, replicator, hold, release, requests } = startCopying({ b: [fetching(1)] });
   hold('prepare');
-  gather('s');
-  gather('t');
-  expect(copying.close('home')).toEqual(['a', 'b']);
+  replicate('s');
+  replicate('t');
+  expect(replicator.close('home')).toEqual(['a', 'b']);
   release();
   expect(requests).toHaveLength(2);
-  expect(gather('u')()).toMatchObject({ confirmed: ['a', 'b'] });
+  expect(replicate('u')()).toMatchObject({ confirmed: ['a', 'b'] });
 });
 
 /** The leader grants these holders. Returns the questions, each with its time. */
@@ -247,7 +250,7 @@ function withLeader(script: Script, granted: string) {
     questions.push(`${lacking} at ${node.clock.monoMs}`);
     return immediately([...granted]);
   };
-  const result = node.gather('s', { spares: [], standIns });
+  const result = node.replicate('s', { spares: [], standIns });
   node.pass(limitMs);
   return { ...node, questions, result };
 }
@@ -276,25 +279,25 @@ test('a full holder without a stand-in ends the wait at once', () => {
 });
 
 test('a holder is close while it has the base, or a recent state', () => {
-  const { gather, copying, clock, ask } = startCopying({ b: [full], c: ['stopped'] });
+  const { replicate, replicator, clock, ask } = startCopying({ b: [full], c: ['stopped'] });
   const among = (is: (peer: string) => boolean) => [...'abcd'].filter(is).join('');
   function stepAt(monoMs: number) {
     clock.monoMs = monoMs;
     ask('gatherAll', []);
   }
   stepAt(1000);
-  gather('s');
-  expect(among((peer) => copying.isFailing('home', peer))).toBe('b');
+  replicate('s');
+  expect(among((peer) => replicator.isFailing('home', peer))).toBe('b');
   stepAt(5999);
-  expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('a');
+  expect(among((peer) => replicator.isClose('home', peer, 'later'))).toBe('a');
   stepAt(6000);
-  expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('');
-  expect(among((peer) => copying.isClose('home', peer, 's'))).toBe('a');
+  expect(among((peer) => replicator.isClose('home', peer, 'later'))).toBe('');
+  expect(among((peer) => replicator.isClose('home', peer, 's'))).toBe('a');
 });
 
 test('a refusal names the holder that has the DAG but does not count', () => {
-  const { gather, pass } = startCopying({ b: [full] });
-  const result = gather('s', { spares: [], uncounted: ['c'] });
+  const { replicate, pass } = startCopying({ b: [full] });
+  const result = replicate('s', { spares: [], uncounted: ['c'] });
   pass(limitMs);
   expect(JSON.stringify(result())).toMatch(/b is full.*c does not count.*stop reservation/);
 });

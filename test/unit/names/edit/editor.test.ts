@@ -106,7 +106,7 @@ describe('an edit takes effect once', () => {
   test.each<[string, Partial<EditBase>]>([
     ['settled', { tickets: ticket([], true) }],
     ['behind the fence', { fence: { leases: 0, tickets: 8 } }],
-  ])('so a ticket that is %s goes back to its door', (_, base) => {
+  ])('so a ticket that is %s goes back to its forwarder', (_, base) => {
     const node = startNode({ base });
     expect(node.take([put('x'), put('y')])()).toEqual([null, null]);
     expect(batchSizesOf(node)).toEqual([]);

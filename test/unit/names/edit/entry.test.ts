@@ -10,7 +10,7 @@ import {
 import { replacesLabel } from '../../../../src/catalog/pin-labels.ts';
 import type { EditRows } from '../../../../src/catalog/query-edits.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { type Moment, planEntry } from '../../../../src/names/edit/entry.ts';
+import { type EntryContext, planEntry } from '../../../../src/names/edit/entry.ts';
 import { versionsMax } from '../../../../src/names/edit/rules.ts';
 import { firstAllocation } from '../../../../src/replication/plan/first-allocation.ts';
 import { requestIndexing } from '../../../../src/search/plan/rows.ts';
@@ -31,7 +31,7 @@ const holdsOf = (cid: string, record: PinRecord | null, names: string[] = []): H
 /** Each version is `CID KIND INDEXING`, the newest first. A sync has made the kind `synced`. */
 function plan(
   history: string[],
-  moment: Partial<Moment> = {},
+  moment: Partial<EntryContext> = {},
   rows: Partial<EditRows> = {},
   state = {},
 ) {
@@ -72,7 +72,7 @@ const pinOf = (entry: Entry) => entry.find(({ type }) => type === 'pin.put');
 const afterRun = { wallMs: 3_600_000 };
 const noSearch = { isSearchEnabled: false };
 
-test.each<[string, string[], Partial<Moment>, string, 'now' | 'later' | 'never']>([
+test.each<[string, string[], Partial<EntryContext>, string, 'now' | 'later' | 'never']>([
   ['a new name', [], {}, '', 'now'],
   ['a new name without search', [], noSearch, '', 'never'],
   ['a synced version', ['a synced done'], {}, '', 'now'],

@@ -1,9 +1,9 @@
-/** How a door passes edits to an editor, and what it does if the editor fails. */
+/** How a forwarder passes edits to an editor, and what it does if the editor fails. */
 import { describe, expect, test } from 'vitest';
 import { notMade, unknownOutcome } from '../../../../src/names/edit/queue.ts';
 import { failing, made, put, startNode, type TestNode, type World } from './test-node.ts';
 
-const startDoor = (world: Partial<World> = {}) => startNode({ holders: 'bc', ...world });
+const startForwarder = (world: Partial<World> = {}) => startNode({ holders: 'bc', ...world });
 const editorsOf = (node: TestNode) => node.sent('take').map(({ to }) => to);
 
 test.each<[string, Partial<World>, string]>([
@@ -13,11 +13,11 @@ test.each<[string, Partial<World>, string]>([
   ['this node, if it reaches no holder', { unreachable: 'bc' }, 'sx'],
   ['this node, if it is the first holder', { holders: 'ab' }, 'sx'],
 ])('the editor is %s', (_, world, cid) => {
-  expect(startDoor(world).edit(put('x'))()).toMatchObject({ cid });
+  expect(startForwarder(world).edit(put('x'))()).toMatchObject({ cid });
 });
 
 test('an acknowledgement waits until this node has applied the edit', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.hold('catalog.catchUp');
   expect(node.edit(put('x'))()).toEqual(made('by b', 10));
   node.answers.take = () => ({ outcomes: [made('new', 11)] });
@@ -28,7 +28,7 @@ test('an acknowledgement waits until this node has applied the edit', () => {
 });
 
 test("the editor's refusal stands, and needs no entry", () => {
-  const node = startDoor();
+  const node = startForwarder();
   const refusal = notMade('x is missing', 'not-found');
   node.answers.take = () => ({ outcomes: [refusal] });
   expect(node.edit(put('x'))()).toEqual(refusal);
@@ -36,7 +36,7 @@ test("the editor's refusal stands, and needs no entry", () => {
 });
 
 test('an edit that comes back is passed to the present holders, under a new ticket', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.answers.take = ({ to }) => {
     Object.assign(node.world, { holders: 'c', committedIndex: 20 });
     return { outcomes: [to === 'b' ? null : made('by c')] };
@@ -62,7 +62,7 @@ describe.each<[string, (node: TestNode) => unknown]>([
   ],
 ])('if the editor %s,', (_, answerOf) => {
   function passTwo(propose: TestNode['answers']['propose']) {
-    const node = startDoor();
+    const node = startForwarder();
     node.answers.propose = propose;
     node.answers.take = ({ to }) => ({
       outcomes: to === 'b' ? (answerOf(node) as []) : [made('by c')],
@@ -93,7 +93,7 @@ describe.each<[string, (node: TestNode) => unknown]>([
 });
 
 test('an edit that was passed is not refused when its time ends', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.hold('take');
   const outcome = node.edit(put('x'), 1000);
   node.pass(2000);
@@ -102,7 +102,7 @@ test('an edit that was passed is not refused when its time ends', () => {
 });
 
 test('an edit that comes back too late is refused with the name of its editor', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.answers.take = failing('timeout');
   node.hold('take');
   const outcome = node.edit(put('x'), 1000);
@@ -113,7 +113,7 @@ test('an edit that comes back too late is refused with the name of its editor', 
 });
 
 test('an edit whose time ends before it has an editor is not passed', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.hold('query');
   const outcome = node.edit(put('x'), 1000);
   node.pass(1000);
@@ -123,7 +123,7 @@ test('an edit whose time ends before it has an editor is not passed', () => {
 });
 
 test('an edit is refused if the catalog cannot be read', () => {
-  const node = startDoor();
+  const node = startForwarder();
   node.answers.query = failing('damaged');
   expect(node.edit(put('x'))()).toMatchObject({ code: 'damaged' });
 });

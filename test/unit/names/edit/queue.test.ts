@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest';
 import { batchBytesMax } from '../../../../src/names/edit/queue.ts';
 import { changesMax } from '../../../../src/wire/edit-message.ts';
-import type { SignedEdit } from '../../../../src/wire/edit-protocol.ts';
+import type { AttributedEdit } from '../../../../src/wire/edit-protocol.ts';
 import { keyed, put, startNode } from './test-node.ts';
 
 const large = put('x', { blocks: [{ cid: 'x', bytes: new Uint8Array(batchBytesMax) }] });
 const long = put('x', { changes: Array(changesMax).fill({ type: 'mkdir', path: 'x' }) });
 
-test.each<[string, SignedEdit[], number[]]>([
+test.each<[string, AttributedEdit[], number[]]>([
   ['edits with different keys or none', [put('x'), put('y'), keyed('z'), keyed('w', 'w')], [4]],
   ['a repeat of a key', [keyed('x'), put('y'), keyed('x')], [2, 1]],
   [

@@ -5,7 +5,7 @@ import {
   settingsDefault,
   unexpiredCount,
 } from '../../../../src/catalog/names.ts';
-import { beforeEdit, planFold, versionsInUse } from '../../../../src/names/edit/runs.ts';
+import { beforeEdit, planCompaction, versionsInUse } from '../../../../src/names/edit/runs.ts';
 
 const kinds = { v: undefined, l: 'last', s: 'step', p: 'passed' } as const;
 
@@ -56,7 +56,7 @@ test.each([
 ])('%s', (_, letters, states, awaitsIndexing, released, indexesNewest) => {
   const names: Record<string, Indexing> = { '-': 'none', w: 'waiting', d: 'done' };
   const indexingOf = (cid: string) => names[states[Number(cid)] ?? ''] ?? 'none';
-  expect(planFold(versionsOf(letters, { awaitsIndexing }), indexingOf)).toEqual({
+  expect(planCompaction(versionsOf(letters, { awaitsIndexing }), indexingOf)).toEqual({
     released: new Set(released),
     indexesNewest,
   });

@@ -10,7 +10,7 @@ import type { EditBase, EditRows } from '../../../../src/catalog/query-edits.ts'
 import type { EditCalls, EditView } from '../../../../src/names/edit/api.ts';
 import { createEditMachine } from '../../../../src/names/edit/machine.ts';
 import type { ArgsOf } from '../../../../src/replication/machine/api.ts';
-import type { SignedEdit } from '../../../../src/wire/edit-protocol.ts';
+import type { AttributedEdit } from '../../../../src/wire/edit-protocol.ts';
 import type { CopyStatus } from '../../../../src/wire/node-message.ts';
 import { pin } from '../../replication/plan/cluster.ts';
 import { type Handlers, runMachine } from '../../replication/test-machine.ts';
@@ -45,7 +45,7 @@ export const recordOf = (
   rowVersion: version,
 });
 
-export const put = (path: string, more: Partial<SignedEdit> = {}): SignedEdit => ({
+export const put = (path: string, more: Partial<AttributedEdit> = {}): AttributedEdit => ({
   changes: [{ type: 'put', path, cid: path, size: 1 }],
   blocks: [{ cid: path, bytes: new Uint8Array(1) }],
   expectedVersion: null,
@@ -55,7 +55,7 @@ export const put = (path: string, more: Partial<SignedEdit> = {}): SignedEdit =>
   ...more,
 });
 
-export const keyed = (path: string, key = 'key'): SignedEdit =>
+export const keyed = (path: string, key = 'key'): AttributedEdit =>
   put(path, { idempotency: { key, requestHash: path } });
 
 export const made = (cid: string, version = 11, moved = true) => ({ cid, version, moved });
@@ -180,10 +180,10 @@ export function startNode(given: Partial<World> = {}) {
         command.type === 'batch' ? command.commands : [command],
       ),
     /** Makes a client's edit. */
-    edit: (edit: SignedEdit, withinMs = 10_000) =>
+    edit: (edit: AttributedEdit, withinMs = 10_000) =>
       running.ask('edit', { name: 'home', edit, withinMs }),
-    /** Passes edits as another door does. `timesMs` has the time limit of each. */
-    take(edits: readonly SignedEdit[], timesMs: readonly number[] = []) {
+    /** Passes edits as another forwarder does. `timesMs` has the time limit of each. */
+    take(edits: readonly AttributedEdit[], timesMs: readonly number[] = []) {
       const reply = running.ask('take', {
         name: 'home',
         ticket: { id: 'ticket', since: 7 },

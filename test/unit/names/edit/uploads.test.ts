@@ -1,7 +1,7 @@
 /** The copies of large content, and how long their leases last. */
 import { expect, test } from 'vitest';
 import type { EditContext } from '../../../../src/names/edit/api.ts';
-import { type Copying, type Gathering, silentMs } from '../../../../src/names/edit/copies.ts';
+import { type CopyRequest, type Replicator, silentMs } from '../../../../src/names/edit/copies.ts';
 import { notMade } from '../../../../src/names/edit/queue.ts';
 import { createUploads, uploadMarginMs } from '../../../../src/names/edit/uploads.ts';
 import { immediately } from '../../../../src/replication/machine/runtime.ts';
@@ -31,15 +31,18 @@ function spreadUntil(advancesUntilMs: number) {
       },
     },
   };
-  const copying = {
+  const replicator = {
     hasAdvanced: (_id: string, sinceMs: number) => sinceMs < advancesUntilMs,
-    gather: ({ goesOn }: Gathering) => {
+    replicate: ({ keepWaiting }: CopyRequest) => {
       const silence = notMade('a has not answered');
-      const refusal = goesOn(silence) ? notMade('a has failed') : silence;
+      const refusal = keepWaiting(silence) ? notMade('a has failed') : silence;
       return immediately({ refusal, isFinal: false });
     },
   };
-  const uploads = createUploads(context as unknown as EditContext, copying as unknown as Copying);
+  const uploads = createUploads(
+    context as unknown as EditContext,
+    replicator as unknown as Replicator,
+  );
   const upload = { id: 'u', name: 'home', cid: 'c', withinMs: 1200, isLeasedHere: true };
   expect(() => [...uploads.spread(upload)]).toThrow('a has failed');
   return { nowMs, renewals: calls.filter((name) => name === 'prepare').length };

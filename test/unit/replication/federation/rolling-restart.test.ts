@@ -1,7 +1,7 @@
 /** When a daemon that runs with what no longer holds is started again, and on how many machines. */
 import { expect, test } from 'vitest';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createLockKeeper } from '../../../../src/replication/federation/restart-lock.ts';
+import { createLockServer } from '../../../../src/replication/federation/restart-lock.ts';
 import { createRollingRestart } from '../../../../src/replication/federation/rolling-restart.ts';
 
 const outdated = { code: 'outdated', text: 'another kubo' };
@@ -92,9 +92,9 @@ test('a pause holds it back, and its end does not lose it', async () => {
 function cluster(count: number, startMs: number) {
   const now = { ms: 0, term: 3 };
   const nowMs = () => now.ms;
-  let keeper = createLockKeeper(nowMs);
+  let lockServer = createLockServer(nowMs);
   const machines = Array.from({ length: count }, (_, i) =>
-    machine(nowMs, async (step) => keeper(`peer-${i}`, step, now.term), startMs),
+    machine(nowMs, async (step) => lockServer(`peer-${i}`, step, now.term), startMs),
   );
   for (const { kubo } of machines) Object.assign(kubo, { problems: [everywhere], lasts: false });
   let awayMax = 0;
@@ -112,7 +112,7 @@ function cluster(count: number, startMs: number) {
     awayMax: () => awayMax,
     now,
     newLeader: () => {
-      keeper = createLockKeeper(nowMs);
+      lockServer = createLockServer(nowMs);
       now.term += 1;
     },
   };

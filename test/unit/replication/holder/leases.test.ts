@@ -1,6 +1,6 @@
 /** When a holder gives up the states of a name. It starts with the whole state `old`. */
 import { expect, test } from 'vitest';
-import { postponedOf, type Seen } from '../../../../src/replication/holder/lease-rules.ts';
+import { type Observation, postponedOf } from '../../../../src/replication/holder/lease-rules.ts';
 import { leaseMs } from '../../../../src/replication/holder/leases.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
@@ -185,6 +185,6 @@ test('only a holder postpones states, and only those that it has yet to begin', 
   const running = { cid: 'a', lease: { index: 1 }, pin, copy: pinStatus('a', 'fetching') };
   const missing = { cid: 'b', lease: { index: 2 }, pin, copy: undefined };
   const postponed = (isAllocated: boolean) =>
-    postponedOf([running, missing] as Seen[], { cid: 'b', version: 3, isAllocated });
+    postponedOf([running, missing] as Observation[], { cid: 'b', version: 3, isAllocated });
   expect([postponed(true), postponed(false)]).toEqual([[missing], []]);
 });

@@ -1,4 +1,4 @@
-/** The parts of the S3 door that need no socket. The signatures are the examples of AWS's manual. */
+/** The parts of the S3 API that need no socket. The signatures are the examples of AWS's manual. */
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';

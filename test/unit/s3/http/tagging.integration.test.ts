@@ -85,7 +85,7 @@ test.each(['b', 'b/'])('a copy to %s takes its tags by their own directive', asy
   }
 });
 
-/** An edit asks for a feature after its door has read the object, and before it takes its turn. */
+/** An edit asks for a feature after its API has read the object, and before it takes its turn. */
 function beforeNextEdit(features: Features, run: () => Promise<unknown>): void {
   const spy = vi.spyOn(features, 'has').mockImplementation(async (feature) => {
     if (feature !== 'edit-entries') return true;

@@ -14,7 +14,7 @@ function setUp() {
   const refusals: ConnectionRefusal[] = [];
   const asked = { catalog: 0, others: 0 };
   let monoMs = 0;
-  const door = createTokenCheck({
+  const tokenCheck = createTokenCheck({
     clock: { now: () => ({ monoMs, skippedMs: 0 }), wallMs: () => 0 },
     refusalLog: {
       refused: (one) => refusals.push(one),
@@ -33,10 +33,10 @@ function setUp() {
   });
   const come = async (peer: string, id: string): Promise<string> => {
     try {
-      await door.check({ id, hash: '', peer });
+      await tokenCheck.check({ id, hash: '', peer });
       return 'passed';
     } catch (thrown) {
-      door.refused(peer, asAgentError(thrown));
+      tokenCheck.refused(peer, asAgentError(thrown));
       return asAgentError(thrown).code;
     }
   };
