@@ -28,7 +28,7 @@ const nonceBytes = 16;
 export const headBytesMax = 512;
 const cipherName = 'chacha20-poly1305';
 
-/** The place of a chunk in its file, which its tag covers. */
+/** The position of a chunk in its file, which its tag covers. */
 export interface ChunkPosition {
   readonly number: number;
   readonly isLast: boolean;
@@ -48,7 +48,7 @@ function sealChunk(key: KeyObject, position: ChunkPosition, plain: Uint8Array): 
   return [body, cipher.getAuthTag()];
 }
 
-/** null if the chunk is not what was written at this place. */
+/** null if the chunk is not what was written at this position. */
 export function openChunk(
   key: KeyObject,
   position: ChunkPosition,

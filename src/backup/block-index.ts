@@ -43,15 +43,15 @@ export interface BlockIndex {
   /** The packs that are listed with their index and the right size, and not marked as damaged. */
   intact(): PackId[];
   isIntact(pack: PackId): boolean;
-  /** The sizes of all blocks, as often as each was written. */
+  /** The total size of all blocks, including duplicates. */
   blockBytes(): number;
   /** Where the block was written, in intact packs first. */
   locationsOf(key: WalkKey): BlockLocation[];
-  /** The places of the block that stand for everything below it too. */
+  /** The locations of the block whose entire subtree is stored in intact packs. */
   wholeLocationsOf(key: WalkKey): BlockLocation[];
   /** Notes a pack. It is intact if the generation has its files. */
   add(pack: PackId, index: PackIndex): void;
-  /** Judges the packs again, after the generation's files have changed. */
+  /** Recomputes which packs are intact, after the generation's files have changed. */
   refresh(): void;
 }
 
@@ -121,7 +121,8 @@ function createBlockIndex(db: DatabaseSync, generation: Generation): BlockIndex 
       });
       facts.set(pack, own);
       if (!isIntact(pack, own)) return;
-      // A run relies only on sound packs and on its own, and fails if it can't write one of those.
+      // A run relies only on complete packs and on its own, and fails if it can't write one of
+      // those.
       intact.set(pack, own);
       complete.add(pack);
     },
@@ -142,7 +143,7 @@ async function fetchUncached(repository: Repository, index: BlockIndex): Promise
   index.refresh();
 }
 
-/** Runs `work` with the generation's cache, after that has got the indexes that it lacks. */
+/** Runs `work` with the generation's cache, after fetching the indexes that are not cached. */
 export function withBlockIndex<T>(
   repository: Repository,
   generation: Generation,

@@ -13,11 +13,11 @@ import type { Snapshot } from './snapshots.ts';
 export const hasMarks = ({ files, paths }: Generation): boolean =>
   [...files.keys()].some((path) => path.startsWith(paths.mark('')));
 
-/** What this command has found so far. */
+/** The damage that this command has found so far. */
 export const faultsOf = ({ generations }: Repository): string[] =>
   generations.flatMap(({ faults }) => [...faults.values()]);
 
-/** What no earlier command has found. */
+/** The damage that no earlier command has marked. */
 export const unmarkedFaultsOf = ({ generations }: Repository): string[] =>
   generations.flatMap(({ faults, files, paths }) =>
     [...faults].filter(([name]) => !files.has(paths.mark(name))).map(([, fault]) => fault),

@@ -1,6 +1,7 @@
 /**
- * The room in a target after a run. Space comes back only with a whole generation, so `prune` asks
- * for a new one when that pays. A run begins it only if the nightly runs still fit beside it.
+ * Checks a target's free space after a run. Space comes back only with a whole generation, so
+ * `prune` asks for a new one when that frees enough. A run begins it only if the nightly runs still
+ * fit beside it.
  */
 import { dirname } from 'node:path';
 import { z } from 'zod';
@@ -10,7 +11,7 @@ import { bytesOfGeneration, bytesOfGenerations, type Generation } from './layout
 import { nullIfLost, type Repository, readEncryptedJson, writeJson } from './repository.ts';
 import type { Snapshot } from './snapshots.ts';
 
-/** A target is short of room with less than so many usual runs, or this share of a generation. */
+/** Space is low below this many typical runs, or below this fraction of a generation. */
 const reserve = { runs: 14, share: 0.1 };
 const runsCompared = 7;
 
@@ -18,7 +19,7 @@ const renewalSchema = z.object({ bytes: z.number() });
 
 export interface SpaceReport {
   readonly isRenewalDue: boolean;
-  /** Says how the room is short, or is null. */
+  /** A warning about low space, or null. */
   readonly shortage: string | null;
 }
 

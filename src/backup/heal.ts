@@ -1,5 +1,5 @@
 /**
- * What a run does about damage before it sends. It writes lost keys and files of snapshots again,
+ * Repairs a target before a run sends new blocks. It writes lost keys and files of snapshots again,
  * and marks lost packs, whose blocks then count as unsent.
  */
 import { randomInt } from 'node:crypto';
@@ -23,7 +23,7 @@ import { fetchCatalog, markNameOf, pathOf, remakeList, sendFile } from './snapsh
 import type { Snapshot } from './snapshots.ts';
 import { ArchivedError } from './targets/api.ts';
 
-/** A run reads back a part of one old pack for each so many, both chosen at random. */
+/** A run verifies a random range of one in this many existing packs. */
 const packsPerSample = 50;
 /** Half of the packs may have only spares. */
 const samplesMin = 2;
@@ -66,7 +66,9 @@ async function rewrite(history: History, snapshot: Snapshot, part: SnapshotPart)
 }
 
 export interface Healed {
-  /** A sentence for each damaged file. A marked pack has been told of before. */
+  /**
+   * A sentence for each damaged file. Marked packs are left out: an earlier command reported them.
+   */
   readonly problems: readonly string[];
   /** The faults of the files that the target did not let it replace. */
   readonly unhealed: readonly string[];
@@ -83,7 +85,7 @@ export async function heal(history: History, index: BlockIndex): Promise<Healed>
     .map((id) => `${faults.get(id)}; what is still pinned of it was sent again`);
   const unhealed: string[] = [];
 
-  /** A file that can't be replaced must not cost the new snapshot. */
+  /** A file that can't be replaced must not prevent the new snapshot. */
   async function replace(fault: string, writing: Promise<unknown>): Promise<void> {
     try {
       await writing;

@@ -1,6 +1,6 @@
 /**
  * All snapshots of a target, in the order of the cluster's log. Their ids and dates come from a
- * clock, and order only those of one position.
+ * clock, and only break ties between snapshots at the same log position.
  */
 import { type BackupHeader, headerOf } from '../store/backup-file.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
@@ -29,7 +29,7 @@ export interface History extends FileDeps {
   readonly snapshots: readonly Snapshot[];
   /** Those that are archived, or have lost both the manifest and the catalog. */
   readonly unread: readonly SnapshotRef[];
-  /** The packs that an index or a manifest tells of. */
+  /** The packs that an index or a manifest refers to. */
   packsOf(generation: Generation): PackId[];
 }
 
@@ -38,7 +38,7 @@ const positionOf = ({ epochNumber, meta }: BackupHeader): Position => ({
   index: meta.index,
 });
 
-/** A manifest, as far as the catalog tells. */
+/** A manifest with the fields that follow from the catalog. The others are empty. */
 export function manifestOf(
   id: SnapshotId,
   facts: ListFacts,

@@ -1,4 +1,7 @@
-/** Begins, renews and ends the holds of running backups. The leader ends the expired ones. */
+/**
+ * Begins, renews and ends backup holds. A hold keeps the cluster from deleting content that a
+ * running backup still has to read. The leader ends the expired ones.
+ */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { commit } from '../node/replica/commit.ts';

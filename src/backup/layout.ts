@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Target } from './targets/api.ts';
 
-/** 32 hex digits. A pack and its index have the same. */
+/** 32 hex digits. A pack and its index share their id. */
 export type PackId = string;
 /** Such as `20300131T032000Z-0425f3a`: the time, its milliseconds and four random digits. */
 export type SnapshotId = string;
@@ -73,7 +73,7 @@ export const bytesOfGeneration = ({ files }: Generation): number =>
 export const bytesOfGenerations = (generations: readonly Generation[]): number =>
   generations.reduce((sum, one) => sum + bytesOfGeneration(one), 0);
 
-/** The one that takes the next snapshot. A later one is unfinished. */
+/** The generation that gets the next snapshot. A later one is unfinished. */
 export const currentOf = (generations: readonly Generation[]): Generation | undefined =>
   generations.findLast(({ snapshots }) => snapshots.length > 0);
 

@@ -37,7 +37,7 @@ export interface RunOptions {
   readonly only: readonly string[] | null;
   readonly isNewGeneration: boolean;
   readonly workspace: Workspace;
-  /** Gets the bytes of all pins and a live count. Returns what counts the bytes that are done. */
+  /** Called with the size of all pins and the writer's counters. Returns a progress callback. */
   readonly onBegin: (bytes: number, sent: PackWriter['sent']) => (bytes: number) => void;
   readonly packBytes?: number;
 }
@@ -62,7 +62,10 @@ function generationFor({ generations }: Repository, isNew: boolean): Generation 
 const rootsIn = (listFile: string): AsyncGenerator<ListedRoot> =>
   rootsOf(listEntriesOf(createReadStream(listFile), listFile));
 
-/** Never a name's current version: no edit of a name that has lost a block was ever whole. */
+/**
+ * The missing pins that do not make the snapshot incomplete. A name's current version is never
+ * among them, although it has no size if it was edited after the name had lost a block.
+ */
 async function excusedAmong(missing: ReadonlySet<string>, listFile: string): Promise<string[]> {
   const excused: string[] = [];
   if (missing.size === 0) return excused;

@@ -7,13 +7,13 @@ import { createBackupPackReader } from './pack-reader.ts';
 import { isLoss, type Repository } from './repository.ts';
 
 export interface PackCheck {
-  /** Gets each authentic block. */
+  /** Called with each block that decrypts. Return false to count it as damaged. */
   readonly accepts?: (entry: IndexEntry, bytes: Uint8Array) => Promise<boolean>;
   /** Limits the check to the blocks that begin in a random range of this size. */
   readonly sampleBytes?: number;
 }
 
-/** The range goes on at the pack's start if it passes the end, so every block is as likely. */
+/** The range wraps around at the pack's end, so every block is equally likely. */
 function sampleOf(entries: readonly IndexEntry[], bytes: number): IndexEntry[] {
   const end = (entries.at(-1)?.offset ?? 0) + 1;
   const start = randomInt(end);

@@ -39,7 +39,7 @@ export interface PackReader {
     pack: PackFile,
     entries: readonly Entry[],
   ): AsyncGenerator<[Entry, Uint8Array | null]>;
-  /** Makes an index from the pack itself, as far as that is intact. It vouches for no subtree. */
+  /** Makes an index from the pack itself, as far as that is intact. It marks no node as whole. */
   scan(pack: PackFile): Promise<PackIndex>;
 }
 

@@ -24,7 +24,7 @@ const emptyNodeBytesMax = 32;
 /** Some readers refuse a CAR without roots, so it names the empty identity CID. */
 export const packHeader = carHeader([CID.parse('bafkqaaa')]);
 
-/** Where a block is, with all that is below it. */
+/** The location of a block whose entire subtree is stored. */
 export type SubtreeLocation = Pick<BlockLocation, 'pack' | 'kind'>;
 
 export interface NewBlock {
@@ -58,7 +58,7 @@ interface OpenPack {
   /** The nodes wait for the end of the pack. */
   readonly nodes: Block[];
   writtenBytes: number;
-  /** With the nodes. */
+  /** Includes the nodes that are not written yet. */
   plainBytes: number;
 }
 
@@ -66,7 +66,7 @@ type Block = Omit<NewBlock, 'below'>;
 
 const bufferFor = (plainBytes: number): Buffer => Buffer.allocUnsafeSlow(plainBytes + 64 * 1024);
 
-/** An empty folder or file has no links, and counts among the nodes for its spare. */
+/** An empty folder or file has no links, but is treated as a node so that it gets a spare. */
 const isStructure = ({ key, bytes, kind }: Block): boolean =>
   kind !== blockKinds.leaf ||
   bytes.length === 0 ||

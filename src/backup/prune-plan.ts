@@ -1,7 +1,7 @@
 /**
  * Decides what `prune` deletes: expired snapshots, and the generations that nothing relies on any
  * more. Whatever their age, the snapshots and blocks from which an existing name or pin would be
- * restored stay. Before a generation goes, those that stay are read back.
+ * restored stay. Before a generation is deleted, the remaining ones are verified.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../base/brand.ts';
@@ -19,7 +19,10 @@ import { isFull, type Listed, type Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
 import { readBack, readPacksBack, type VerifyOptions } from './verify-target.ts';
 
-/** A new generation pays once the current one is this many times as large as the new would be. */
+/**
+ * A new generation is worthwhile once the current one is this many times as large as the new would
+ * be.
+ */
 const growthMax = 1.25;
 
 export interface PruneOptions extends VerifyOptions {
@@ -96,7 +99,7 @@ interface Expiry {
   readonly scope: Scope;
   readonly current: Generation;
   readonly expired: readonly Snapshot[];
-  /** The generations that may go once their snapshots have. */
+  /** The generations that may be deleted once they have no snapshot. */
   readonly old: readonly Generation[];
 }
 
@@ -138,7 +141,7 @@ async function planWith(
   };
 }
 
-/** Everything is judged by the newest catalog. */
+/** Throws if the newest snapshot is damaged, since the whole plan depends on its catalog. */
 async function checkNewest(history: History, newest: Snapshot): Promise<void> {
   await noteSnapshotFaults(history.repository, newest, 'all');
   // A run that filled the target may have left no manifest.

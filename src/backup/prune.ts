@@ -24,7 +24,7 @@ function pathsOfGeneration(generation: Generation): string[] {
   ];
 }
 
-/** The sizes of the files that go, in their order. */
+/** The paths and sizes of the files to delete, in the order of deletion. */
 export function filesToDelete({
   snapshots,
   generations,

@@ -32,7 +32,10 @@ export interface State {
   readonly isCurrent: boolean;
   /** Whether a run had sent all of it, so that any lack is damage. */
   readonly wasSaved: boolean;
-  /** How often the name was removed and made again since. No state stands in across that. */
+  /**
+   * How often the name was removed and made again since. A repair uses only states with the same
+   * count.
+   */
   readonly removals?: number;
 }
 
@@ -49,9 +52,9 @@ export interface Restorable {
   /** The newer states, of which nothing is there. */
   readonly skipped: readonly State[];
   readonly losses: readonly Loss[];
-  /** The folders that lead around the losses. */
+  /** The folder blocks that were rewritten to replace or omit the lost paths. */
   readonly made: MadeBlocks;
-  /** The newest state that needs no mending. */
+  /** The newest state that needs no repair. */
   readonly lastWhole: State | null;
 }
 

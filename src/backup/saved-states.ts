@@ -11,7 +11,7 @@ import type { Contents } from './stored-dags.ts';
 export interface Scope {
   /** Newest first. The first one says what exists. */
   readonly snapshots: readonly [Snapshot, ...Snapshot[]];
-  /** Nothing older may stand in for what is lost. */
+  /** Lost content must not be replaced with an older version. */
   readonly isExact: boolean;
 }
 
@@ -23,7 +23,7 @@ export function scopeOfAll({ snapshots }: Pick<Contents, 'snapshots'>): Scope | 
   return newest === undefined ? null : { snapshots: [newest, ...older], isExact: false };
 }
 
-/** Whether the snapshot was to save this name, or a pin without one. */
+/** Whether the snapshot was meant to save this name, or a pin without one. */
 export const covers = ({ manifest: { only } }: Snapshot, name: string | undefined): boolean =>
   only === null || only.includes(name ?? '');
 

@@ -40,7 +40,7 @@ export interface Root {
 export interface SendDeps {
   /** A CAR with these blocks in order, without those that no node has. */
   readonly readBlocks: (wanted: readonly WantedBlock[]) => AsyncIterable<Uint8Array>;
-  /** Whether a failure of `readBlocks` may pass. */
+  /** Whether a failure of `readBlocks` is worth a retry. */
   readonly isTransient: (thrown: unknown) => boolean;
   readonly writer: Pick<PackWriter, 'wholeAt' | 'add'>;
   /** Counts the bytes that are read or skipped. */

@@ -1,4 +1,4 @@
-/** A catalog's names and pins that the target does not have whole, and what is left of each. */
+/** Finds the names and pins that a target can't fully restore, and what is left of each. */
 import type { CID } from 'multiformats/cid';
 import { wantedCid } from '../content/formats/cid-text.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
@@ -14,7 +14,7 @@ const rootsAtOnce = 10_000;
  * - `damaged`: the target had all of it.
  * - `incomplete`: the cluster did not have all of it at the snapshot.
  * - `excused`: the same, but a snapshot is complete without it.
- * - `unsaved`: no run was to save it, as when the snapshot is limited to other names.
+ * - `unsaved`: no run was meant to save it, as when the snapshot is limited to other names.
  */
 export type Cause = 'damaged' | 'incomplete' | 'excused' | 'unsaved';
 
@@ -116,7 +116,7 @@ export async function shortfallsOf(contents: Contents, scope: Scope): Promise<Sh
 export const failsRestore = ({ pin, found }: Shortfall): boolean =>
   pin.cause !== 'excused' || (pin.currentOf.length > 0 && found !== null);
 
-/** The CIDs whose lack fails no restore. */
+/** The CIDs that may be missing without failing a restore. */
 export function excusedAmong(shortfalls: readonly Shortfall[]): Set<string> {
   const excused = new Set(shortfalls.map(({ pin }) => pin.cid));
   for (const { pin } of shortfalls.filter(failsRestore)) excused.delete(pin.cid);

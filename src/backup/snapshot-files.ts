@@ -32,7 +32,7 @@ export const pathOf = ({ generation, manifest }: SnapshotRef, part: SnapshotPart
 export const markNameOf = (snapshot: SnapshotRef, part: SnapshotPart): string =>
   basename(pathOf(snapshot, part));
 
-/** Throws anything but a loss again. */
+/** Records a missing or damaged file as a fault. Rethrows any other error. */
 export function noteLoss(snapshot: SnapshotRef, part: SnapshotPart, thrown: unknown): null {
   if (!isLoss(thrown)) throw thrown;
   snapshot.generation.faults.set(markNameOf(snapshot, part), thrown.message);

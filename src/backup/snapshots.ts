@@ -24,7 +24,7 @@ export const manifestSchema = z.object({
   linearizable: z.boolean(),
   /** The pins of which no node had every block. */
   pinsMissing: texts,
-  /** Those of them without which it is complete; see `rootsOf`. */
+  /** The missing pins that do not make the snapshot incomplete; see `rootsOf`. */
   pinsExcused: texts.default([]),
   /** The names whose IPNS keys it lacks. */
   keysLeftOut: texts,
@@ -92,7 +92,7 @@ export function isComplete(manifest: Manifest): boolean {
   return linearizable && hasKeys && pinsLacking(manifest).length === 0;
 }
 
-/** Whether it was complete when it was made, and is limited to no names. */
+/** Whether it was complete when it was made, and covers the whole cluster. */
 export const isFull = ({ manifest }: Snapshot): boolean =>
   isComplete(manifest) && manifest.only === null;
 
@@ -124,7 +124,7 @@ export interface ListedRoot extends ListedPin {
 
 export type RootSource = ListedPin | Pick<ListedName, 'type' | 'name' | 'cid' | 'versions'>;
 
-/** The pins of a list, each with what it is to the names. */
+/** The pins of a list, each with the names that have it as a version. */
 export async function* rootsOf(list: AsyncIterable<RootSource>): AsyncGenerator<ListedRoot> {
   const current = new Map<string, string[]>();
   const versions = new Map<string, string>();

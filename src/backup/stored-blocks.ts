@@ -13,7 +13,7 @@ import { blockKinds } from './pack-index.ts';
 import { createBackupPackReader, type PackReader } from './pack-reader.ts';
 import type { Workspace } from './workspace.ts';
 
-/** A block from the place that had it, or null with the place that was asked for. */
+/** A block with the location that it was read from, or null with the requested location. */
 type Read = [BlockLocation, Uint8Array | null];
 
 export interface StoredBlocks {
@@ -21,13 +21,13 @@ export interface StoredBlocks {
   locationsOf(key: WalkKey): BlockLocation[];
   isIntact(pack: PackId): boolean;
   generationOf(pack: PackId): Generation;
-  /** Whether the indexes vouch for the block and all below it. */
+  /** Whether the indexes list the block and its entire subtree in intact packs. */
   isIndexedWhole(key: WalkKey): boolean;
   /** Whether a run has ever written all of it. */
   wasWhole(key: WalkKey): boolean;
   /** `locations` are in one pack, in the order of their offsets. */
   read(locations: readonly BlockLocation[]): AsyncGenerator<Read>;
-  /** Counts the packs that passed for intact until they were read. */
+  /** Counts the packs that seemed intact, but turned out to be damaged when read. */
   damageCount(): number;
   blockBytesIn(generation: Generation): number;
 }

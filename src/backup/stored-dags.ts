@@ -1,5 +1,5 @@
 /**
- * Judges and reads the DAGs of a target. A reader first learns which blocks are needed, and then
+ * Checks and reads the DAGs of a target. A reader first learns which blocks are needed, and then
  * reads each pack once from its start to its end.
  */
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ export type MadeBlocks = ReadonlyMap<WalkKey, Uint8Array>;
 export interface Selection {
   readonly bytes: number;
   readonly nodeBytes: number;
-  /** Those that it reads from. It takes each block from the newest that has it. */
+  /** The generations that it reads from. It takes each block from the newest that has it. */
   readonly generations: ReadonlySet<Generation>;
   /** False once a block has turned out to be lost. */
   isWhole(): boolean;
@@ -31,7 +31,7 @@ export interface Selection {
 }
 
 export interface StoredDags extends Pick<StoredBlocks, 'damageCount' | 'blockBytesIn'> {
-  /** As far as the damage is known. The answers hold until there is another surprise. */
+  /** Based on the damage known so far. The result is valid until `damageCount` changes. */
   statesOf(roots: readonly CID[]): Promise<DagState[]>;
   wasWhole(root: CID): boolean;
   /** Throws `damaged`. */
@@ -118,7 +118,7 @@ function createStoredDags(
   };
 }
 
-/** Unless it `trustsIndexes`, it follows every link to judge a DAG. */
+/** Unless it `trustsIndexes`, it follows every link to check a DAG. */
 export function withContents<T>(
   history: History,
   workspace: Workspace,

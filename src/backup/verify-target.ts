@@ -1,5 +1,5 @@
 /**
- * Judges all snapshots of a target: for `ls` by the damage that is known, and for `verify` after
+ * Checks all snapshots of a target: for `ls` by the damage that is known, and for `verify` after
  * reading everything back. `verify` trusts no claim of an index about what is below a node.
  */
 import { rm } from 'node:fs/promises';

@@ -26,7 +26,7 @@ import { idOfTarget, type Repository } from './repository.ts';
 
 export interface Workspace {
   readonly folder: string;
-  /** Lends the file for a generation's indexes. It is absent unless it is as it was left. */
+  /** Runs `work` with the path of a generation's cache, deleted first if its checksum is wrong. */
   withCache<T>(
     repository: Repository,
     generation: Generation,

@@ -31,7 +31,7 @@ export interface NameVersion {
   readonly key?: string;
   /** Set if the version before it was public until this move, and may lend it its files. */
   readonly hasPreviousFiles?: true;
-  /** Set if the edits since such a move have removed no path, so that the lending goes on. */
+  /** Set if the edits since such a move have removed no path, so the fallback still applies. */
   readonly keepsPreviousFiles?: true;
   /** Set if an edit made it: the end of a run of edits, or a state within one. */
   readonly edit?: 'last' | 'step' | 'passed';
@@ -178,7 +178,7 @@ export interface Fallback {
   readonly untilMs: Ms;
 }
 
-/** The last move's, whether or not its time is over. */
+/** The fallback that the last move has set, even if it has expired. */
 export function fallbackOf({ versions, settings }: NameRecord): Fallback | null {
   const moved = versions[0].keepsPreviousFiles ? versions.findIndex(({ edit }) => !edit) : 0;
   const { hasPreviousFiles, atMs = 0 } = versions[moved] ?? {};

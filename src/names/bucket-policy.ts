@@ -6,7 +6,7 @@ export type WantedPolicy = Pick<BucketPolicy, 'document' | 'actions'>;
 export interface WantedAccess {
   readonly public?: boolean | undefined;
   readonly listing?: boolean | undefined;
-  /** null deletes it. */
+  /** null deletes the policy. */
   readonly bucketPolicy?: WantedPolicy | null | undefined;
 }
 
@@ -25,7 +25,9 @@ function withoutPolicy({ bucketPolicy, ...rest }: NameSettings): NameSettings {
   return { ...rest, public: false, listing: rest.listing || bucketPolicy.hidListing };
 }
 
-/** The settings after the wanted change of the policy. The caller then sets the other two. */
+/**
+ * The settings after the wanted change of the policy. The caller then sets `public` and `listing`.
+ */
 export function withPolicyChange(old: NameSettings, wanted: WantedAccess): NameSettings {
   if (wanted.bucketPolicy === null || wanted.public === false) return withoutPolicy(old);
   if (wanted.bucketPolicy !== undefined) return withPolicy(old, wanted.bucketPolicy);

@@ -59,12 +59,12 @@ export interface Move extends NameChange {
   readonly gatewayDomain?: string | null;
   /** Set if the request has an idempotency key. */
   readonly keyed?: rules.KeyedRequest | null;
-  /** Set if the move comes from a followed name. Gives what is to be stored of that. */
+  /** Set if the move comes from a followed name. Returns the new `follow` setting. */
   readonly follow?: (old: NameRecord | null) => Follow;
   readonly isRollback?: boolean;
   /** Set if the caller has found the CID by a path. */
   readonly isDerived?: boolean;
-  /** May refuse the name as it is when the move is planned. */
+  /** Called with the name's record when the move is planned. Throws to refuse the move. */
   readonly check?: (old: NameRecord | null) => void;
 }
 
@@ -82,14 +82,14 @@ export const readName = async (deps: CatalogWriter, { name, timeoutMs }: NameCha
 
 /**
  * A follower learns the result of a change before it applies it, and its gateway would serve the
- * old state meanwhile. The change holds even if this read fails.
+ * old state meanwhile. The change is committed even if this read fails.
  */
 async function afterLocalApply<T>(deps: CatalogWriter, change: NameChange, result: T): Promise<T> {
   await Promise.allSettled([readName(deps, change)]);
   return result;
 }
 
-/** Commits what `plan` makes of the name as it is, and waits until this node has applied that. */
+/** Commits the commands that `plan` returns, and waits until this node has applied them. */
 export async function changeName<T>(
   deps: CatalogWriter,
   change: NameChange,
@@ -154,9 +154,7 @@ async function planDomains(
   return writeDomains(name, wanted, rows);
 }
 
-/**
- * `pinCommands` are the commands that pin the new version if it has no pin. They have its policy.
- */
+/** `pinCommands` pin the new version if it has no pin. The first one carries its policy. */
 async function planMove(
   deps: NameDeps,
   move: Move,
@@ -187,7 +185,7 @@ async function planMove(
   return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
 }
 
-/** The newest state that running nodes have of a name whose current one they lack, or null. */
+/** If no running node has the current state, returns the newest that one has; otherwise null. */
 async function strandedStateOf(
   deps: NameDeps,
   { name, versions }: NameRecord,
@@ -242,7 +240,7 @@ export function moveName(deps: NameDeps, move: Move, to: Destination): Promise<M
 export interface VersionUpload {
   /** The CAR may leave out the blocks of the current version. */
   readonly car: AsyncIterable<Uint8Array>;
-  /** Without them, a version gets the name's copies. With them, the name gets these. */
+  /** `min` and `max` default to the name's. If given, they become the name's new setting. */
   readonly min: number | undefined;
   readonly max: number | undefined;
   readonly index: boolean;
@@ -309,7 +307,7 @@ export function changeSettings(
   });
 }
 
-/** null deletes it. It passes the checks of any other change of `public`. */
+/** null deletes the policy. The same checks apply as for any other change of `public`. */
 export const setBucketPolicy = (
   deps: CatalogWriter,
   change: NameChange & Pick<Move, 'gatewayDomain'>,
@@ -322,7 +320,7 @@ export const setBucketPolicy = (
 export const unfollow = (deps: NameDeps, change: NameChange): Promise<NameVersion> =>
   changeSettings(deps, change, (old) => ({ ...old, follow: null }));
 
-/** The commands that leave the name these of its versions. Without any, they remove it. */
+/** The commands that release all versions but `kept`. If that is empty, they remove the name. */
 export async function planVersionRelease(
   deps: CatalogWriter,
   old: NameRecord,

@@ -69,7 +69,7 @@ export interface StagingStore {
   end(): Promise<unknown>;
 }
 
-/** Reads as much as a small file has. `rest` is null if that was all. */
+/** Reads until the file ends or exceeds `bytesMax`. `rest` is null if it has ended. */
 async function readHead(file: AsyncIterable<Uint8Array>, bytesMax: number) {
   const reader = file[Symbol.asyncIterator]();
   const head: Uint8Array[] = [];

@@ -7,7 +7,7 @@ import { createBatcher } from '../system/batcher.ts';
 import type { NameDeps } from './api.ts';
 import type { Moved } from './changes.ts';
 
-/** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
+/** Adds the name's settings to an edit's result. The edits of one batch share the read. */
 export function createSettingsReader(
   deps: NameDeps,
 ): (made: Made & { readonly name: string }) => Promise<Moved> {
@@ -16,7 +16,7 @@ export function createSettingsReader(
       const groups = Map.groupBy(batch, ({ item }) => `${item.name} ${item.version} ${item.moved}`);
       for (const waiting of groups.values()) {
         const { name, ...made } = present(waiting[0], 'an edit').item;
-        // The edits hold even if this read fails.
+        // The edits are committed even if this read fails.
         const read = await deps.query('names.get', { name }, localRead).catch(() => null);
         const moved = { ...made, settings: read?.value?.settings ?? settingsDefault };
         for (const { resolve } of waiting) resolve(moved);

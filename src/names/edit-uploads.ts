@@ -11,7 +11,7 @@ import { uploadMarginMs } from './edit/uploads.ts';
 import { addOptionsOf, type StagingStore, type StagingTarget } from './edit-content.ts';
 import type { EditDriver } from './edit-driver.ts';
 
-/** Copies get the edit's time, and what they need at this rate. */
+/** The timeout for copying is the edit's, plus the transfer time at this rate. */
 const bytesPerMsMin = 1000;
 
 interface StagingOptions {

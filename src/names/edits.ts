@@ -44,7 +44,7 @@ import { createLeaseStaging } from './edit-uploads.ts';
 import { createLegacyEdits } from './legacy/edit-queue.ts';
 import { createPinStaging } from './legacy/temporary-pins.ts';
 
-/** Edits on this node that upload or wait. Each keeps up to 1 MiB, and most far less. */
+/** Limits the edits in progress on this node. Each buffers up to 1 MiB, and most far less. */
 const activeMax = 1024;
 /** A holder may have to fetch the name first. */
 const timeoutMsDefault: Ms = 60_000;
@@ -77,7 +77,7 @@ export interface NameEdit
 export interface Edits {
   /** Makes all of the changes or none. Resolves once this node has applied the new version. */
   edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Made>;
-  /** This method and the next make the edits that another node has passed. */
+  /** This method and the next apply the edits that another node has forwarded. */
   take(request: Take): Promise<Taken>;
   takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
   /** Refuses further edits, and waits a moment for those that are under way. */
@@ -173,7 +173,8 @@ export function createEdits(
 
   /**
    * A node that replays its log, as after a power cut, has not yet applied the cluster's release.
-   * The way of release 0.4 knows no key and no deadline, so it could repeat an edit much later.
+   * The protocol of release 0.4 has no idempotency key and no deadline, so it could repeat an edit
+   * much later.
    */
   async function needsLegacy(name: string, timeoutMs: Ms): Promise<boolean> {
     if (await deps.features.has('edit-entries')) return false;
@@ -193,7 +194,7 @@ export function createEdits(
       : createLeaseStaging(deps, machine, { timeoutMs, signal });
     try {
       const edit = await stage(change, changes, stagingStore);
-      // The entry of an edit checks for a revocation, except in the way of release 0.4.
+      // The entry of an edit checks for a revocation, except in the protocol of release 0.4.
       await currentCallerCheck()?.(isLegacy ? (change.timeoutMs ?? logMsMax) : undefined);
       if (isLegacy) return await outsideRequest(legacy.submit, name, edit);
       const args = { name, edit: attributed(caller, change, edit), withinMs: timeoutMs };

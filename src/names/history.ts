@@ -83,7 +83,7 @@ export async function diffOf(
   return { ...diff, truncated: false };
 }
 
-/** Says so if the pin of the name's current version does not follow the name's rule. */
+/** Returns a warning if the pin of the name's current version does not follow the name's rule. */
 export async function ruleConflictOf(
   deps: NameDeps,
   { name, cid, settings }: { name: string; cid: CidText; settings: NameSettings },

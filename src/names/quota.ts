@@ -9,7 +9,7 @@ import { checkQuota } from './edit/rules.ts';
 
 type Deps = Pick<NameDeps, 'query' | 'reads'>;
 
-/** The bytes of all blocks below the root, as that states them. A block counts each time. */
+/** The cumulative size that the root declares. A block that is linked twice counts twice. */
 async function treeBytesOf(deps: Deps, cid: CidText): Promise<number> {
   const { linkedOf } = await import('../content/formats/tree-edit/folder-blocks.ts');
   const root = parseCid(cid, 'cid');

@@ -41,7 +41,7 @@ async function countForSearch(deps: NameDeps, { versions }: NameRecord): Promise
 const countByAge = (deps: NameDeps, record: NameRecord): number =>
   unexpiredCount(record, deletionWallMs(deps));
 
-/** The name's own settings ask for this, so the guard against mass removals counts none. */
+/** The name's own settings ask for this, so the guard against mass removals ignores it. */
 async function releaseSurplus(
   deps: NameDeps,
   record: NameRecord,
@@ -70,7 +70,7 @@ async function versionCopiesOf(
   return { version, copies: copies.filter(({ status }) => status !== null) };
 }
 
-/** Releases the states that edits have passed. They are no versions, so the guard counts none. */
+/** Releases the intermediate states of edits. The guard against mass removals ignores them. */
 async function compact(deps: NameDeps, record: NameRecord): Promise<void> {
   const verifiedUpTo = record.versions[0].version;
   const inUse = versionsInUse(
@@ -94,7 +94,7 @@ async function compact(deps: NameDeps, record: NameRecord): Promise<void> {
 
 /**
  * Edits may go on meanwhile, since each state has its copies before it counts. After any other move
- * the name is judged again in the next round.
+ * the name is checked again in the next round.
  */
 async function changeVersions(
   deps: NameDeps,

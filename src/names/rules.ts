@@ -153,8 +153,8 @@ export function moveCommands(
 }
 
 /**
- * The number of newest versions that must stay. `surplus` are the pins of those beyond `keep`. None
- * goes before the current one is verified as well as it was.
+ * The number of newest versions that must stay. `surplus` are the pins of those beyond `keep`. An
+ * old version is released only once the current one is verified at least as well.
  */
 export function versionsNeeded(
   keep: number,
@@ -171,14 +171,14 @@ export function droppedCids({ versions }: NameRecord, kept: readonly NameVersion
   return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !keptCids.has(cid));
 }
 
-/** Leaves the name these of its versions. Without any, it is removed. */
+/** Releases all versions but these. If there are none, the name is removed. */
 export function releaseCommands(
   old: NameRecord,
   versions: readonly NameVersion[],
   { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },
 ): SimpleCommand[] {
   const { name, settings } = old;
-  // The states within runs of edits are no versions, so the guard counts none.
+  // The states within runs of edits do not count for the guard against mass removals.
   const isCounted = ({ cid }: Holds): boolean =>
     old.versions.some((one) => one.cid === cid && one.edit !== 'step' && one.edit !== 'passed');
   return [

@@ -28,7 +28,7 @@ export function bestGatewayOf(gateways: readonly MemberGateway[]): PublicAddress
   return best?.address ?? null;
 }
 
-/** What has a name is reached by it. */
+/** Public content. If it has a name, its URL uses that instead of the CID. */
 interface Published {
   readonly cid: string;
   readonly name?: string;

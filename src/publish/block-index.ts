@@ -41,7 +41,7 @@ interface Root {
   readonly id: number;
   readonly cid: CidText;
   readonly ended: AbortController;
-  /** When its last walk failed, if that was so and no other has begun. */
+  /** When its last walk failed; null if that succeeded or is still running. */
   failedMs: Ms | null;
 }
 

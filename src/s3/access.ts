@@ -47,7 +47,7 @@ export const allowsAnonymous = (record: NameRecord | null, action: PublicAction)
   record?.settings.public === true &&
   record.settings.bucketPolicy?.actions.includes(action) === true;
 
-/** It is the same for a private bucket as for a missing one. */
+/** The error is the same for a private bucket as for a missing one. */
 export const notSigned = (): S3Error =>
   new S3Error(
     'AccessDenied',
@@ -57,7 +57,7 @@ export const notSigned = (): S3Error =>
 
 /**
  * Throws `NoSuchBucket`. One record has both the policy and the state, so an anonymous caller can't
- * get what was written after the policy went.
+ * get what was written after the policy was deleted.
  */
 export async function bucketOf(
   { latest }: Pick<BucketDeps, 'latest'>,

@@ -1,4 +1,4 @@
-/** Everything that S3 can do. A bucket is a name, and each operation checks its caller. */
+/** The operations behind the S3 API. A bucket is a name, and each operation checks its caller. */
 import { asAgentError } from '../base/error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { mtimeOfMs } from '../content/formats/attributes.ts';
@@ -24,7 +24,7 @@ import * as uploads from './uploads.ts';
 
 const hasMoved = (thrown: unknown): boolean => refusalReasonOf(thrown) === 'version-changed';
 
-/** The names that the caller reaches, in alphabetical order. */
+/** The names that the caller may access, in alphabetical order. */
 async function list({ deps }: BucketDeps, { only }: Rights): Promise<NameRecord[]> {
   const pages = pagesOf(async (after: string | null) => {
     const how = after === null ? latestRead() : localRead;

@@ -56,7 +56,6 @@ export function findObject(
   return readState(context, caller, bucket, (root) => (root === likely && early) || read(root));
 }
 
-/** A name may also point to a file, which has no objects either. */
 /** Returns null unless the CID is that of an empty folder. */
 export async function emptyFolderAt(deps: S3Deps, cid: CidText): Promise<EntryNode | null> {
   const root = parseCid(cid, 'cid');
@@ -169,7 +168,8 @@ export async function putFolder(
   checkNewKey(name.key);
   await expectedOf(context, caller, name, conditions);
   const keepsMtime = keptAtMs !== undefined;
-  // Other metadata is accepted beside release 0.5, which drops it: a refusal would break s3fs.
+  // Other metadata is accepted while a member runs release 0.5, which drops it: a refusal would
+  // break s3fs.
   if (keepsMtime || tagsHeader in headers) await context.deps.features.require('folder-tags');
   const wallMs = keptAtMs ?? Date.now();
   const { ifMatch, mustBeNew = false, unchanged } = conditions;

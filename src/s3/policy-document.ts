@@ -4,7 +4,10 @@ import { type PublicAction, publicActions } from '../catalog/names.ts';
 import type { WantedPolicy } from '../names/bucket-policy.ts';
 import { S3Error } from './error.ts';
 
-/** Without white space. It is in the name's row, which every write replaces. */
+/**
+ * Limits the policy without its white space. It is stored in the name's row, which every write
+ * replaces.
+ */
 const documentBytesMax = 2048;
 
 const oneOrMore = <Item extends z.ZodType>(item: Item) =>

@@ -9,11 +9,11 @@ import { S3Error } from './error.ts';
 
 const keyBytesMax = 1024;
 const segmentBytesMax = 255;
-/** Of one request: an object that is put at once, or a part. */
+/** Limits the body of one request: an object that is put at once, or a part. */
 export const bodyBytesMax = 5 * 2 ** 30;
 const objectBytesMax = 2 ** 40;
 const partBytesMin = 5 * 2 ** 20;
-/** For the copies and the entry of a write. Clients give up after 60 s, and repeat a refusal. */
+/** The time to replicate and commit a write. Clients time out after 60 s, but retry an error. */
 export const writeTimeoutMs: Ms = 20_000;
 export const partsMax = 10_000;
 export const uploadsMax = 1000;

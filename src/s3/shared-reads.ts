@@ -36,7 +36,7 @@ export interface SharedReads {
 function createLatest(deps: ReadDeps): Pick<SharedReads, 'latest' | 'likelyRoot'> {
   const seen = new LRUCache<string, { record: NameRecord | null; index: number }>({ max: 100 });
   const cached = createCatalogCache<NameRecord | null>(deps);
-  /** As many new reads as the last batch had end the wait. */
+  /** The wait ends early once as many reads have arrived as the last batch had. */
   let awaited = 0;
   let gathered = Promise.withResolvers<void>();
   const inBatch = createBatcher<string, NameRecord | null>({

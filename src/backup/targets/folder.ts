@@ -21,7 +21,7 @@ import type { Target, TargetFile, Throttle } from './api.ts';
 
 const readBytes = 1024 * 1024;
 
-/** What a killed run may leave behind. */
+/** Whether this is an unfinished write, which a killed run may leave behind. */
 export const isTempFile = (path: string): boolean => /\.[0-9a-f]{16}\.part$/.test(path);
 
 /** Folders that a file system or a NAS keeps for itself, and that a user often can't read. */

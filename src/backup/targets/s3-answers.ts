@@ -1,4 +1,4 @@
-/** Reads the answers of an S3 server, and decides which of its errors pass by themselves. */
+/** Reads the answers of an S3 server, and decides which of its errors are transient. */
 import { AgentError, type ErrorCode } from '../../base/error.ts';
 
 /** The server itself has answered, and the same request may succeed later. */

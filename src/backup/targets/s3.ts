@@ -1,4 +1,4 @@
-/** A target in an S3 bucket. A request that fails on the way is repeated, and a read goes on. */
+/** A target in an S3 bucket. Transient failures are retried, and an interrupted read resumes. */
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../../base/assert.ts';

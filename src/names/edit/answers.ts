@@ -13,7 +13,7 @@ export interface MissingCopies {
   readonly refusal: Refusal;
   /** Waiting would not help: the holders are full, or no node has a block. */
   readonly isFinal: boolean;
-  /** A holder is seeking a block, and none has the DAG whole. */
+  /** A holder is searching for a block, and none has the complete DAG. */
   readonly mayLackBlock: boolean;
 }
 

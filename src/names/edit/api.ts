@@ -2,6 +2,16 @@
  * The interface of the step machine that edits names. Every node runs one, in two roles. As the
  * *forwarder* it takes its clients' edits and finds them an editor. As the *editor* of a name it
  * applies the waiting edits together, has the holders store the new state, and commits one entry.
+ *
+ * Terms used in this folder:
+ * - A *state* is the root CID that a batch of edits produces.
+ * - A *lease* keeps a holder's copy of a state or upload from deletion while it has no pin.
+ * - A *ticket* is the id of one forwarded request. To *settle* it is to cancel, through the log,
+ *   those of its edits that have not committed.
+ * - The *fence* is the log index below which the catalog refuses leases, or tickets.
+ * - A *taker* is a node that accepts new copies.
+ * - A *stand-in* is an extra holder that the leader assigns when too few store a state.
+ * - A *hole* is a file or folder of which no running node has a complete copy.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
@@ -24,7 +34,7 @@ import type { Certificate } from '../../wire/member.ts';
 import type { CopyStatus, TakersAnswer } from '../../wire/node-message.ts';
 import type { Quota } from './rules.ts';
 
-/** The longest wait for the log, whatever time an edit has. Without a quorum it ends there. */
+/** Caps each wait for the log, so that an edit with a long timeout fails early without a quorum. */
 export const logMsMax: Ms = 10_000;
 /** An entry gets this long to commit, even if its edits have less time left. */
 export const commitMsMin: Ms = 2000;
@@ -50,9 +60,9 @@ export interface Holders {
   readonly uncounted?: readonly PeerId[];
   /** Asks the leader to replace these holders. Returns all on which the edit may then rely. */
   readonly standIns?: (lacking: readonly PeerId[]) => Procedure<readonly PeerId[]>;
-  /** Only where the editor chooses: present holders that count until others have caught up. */
+  /** Outgoing holders, which count until the new ones catch up. Set only by `chooseHolders`. */
   readonly leaving?: readonly PeerId[];
-  /** Likewise: the further nodes that are tried if holders fail. */
+  /** The nodes to try if holders fail. Set only by `chooseHolders`. */
   readonly spares?: readonly PeerId[];
 }
 
@@ -62,7 +72,7 @@ interface Timed {
 
 /** A call `to` this node itself skips the mesh. */
 export interface EditCalls extends CatalogCalls {
-  /** Ends when the local catalog has all that was committed before. */
+  /** Returns once the local catalog has applied every entry committed before the call. */
   'catalog.catchUp'(args: Timed): unknown;
   /** Fails with `outcome-unknown` or `session-expired` if the entry may be committed. */
   propose(args: Timed & { command: Command }): CommandResult;
@@ -90,7 +100,7 @@ export interface Upload {
   readonly id: string;
   readonly name: string;
   readonly cid: CidText;
-  /** The upload gets this time again and again, for as long as a holder's copy advances. */
+  /** The timeout. It restarts as long as a holder's copy makes progress. */
   readonly withinMs: Ms;
   /** This node keeps it on a lease, although it may be no holder. */
   readonly isLeasedHere?: boolean;
@@ -104,7 +114,7 @@ export interface EditServices {
    * effect, unless the code is `outcome-unknown`.
    */
   edit(args: { name: string; edit: AttributedEdit; withinMs: Ms }): EditOutcome;
-  /** Makes the edits that another forwarder has passed. */
+  /** Applies the edits that another node has forwarded. */
   take(args: Take): Taken;
   /** Has `min` of the name's holders store content that an edit will link, until `upload-ended`. */
   spread(args: Upload): null;

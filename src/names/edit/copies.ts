@@ -28,9 +28,9 @@ import { createStandInSearch } from './stand-in-search.ts';
 const prepareTimeoutMs: Ms = 15_000;
 /** A holder that has not answered for this long is no longer counted on, and a spare is asked. */
 export const silentMs: Ms = 1500;
-/** The same for a stand-in, which has to copy the whole name. */
+/** The silence after which a stand-in is requested. It is longer, as that copies the whole name. */
 const standInAfterMs: Ms = 3000;
-/** A holder that has stored a state of this age is close. */
+/** A holder that has stored a state younger than this has nearly caught up; see `isClose`. */
 const recentMs: Ms = 5000;
 const watchEveryMs: Ms = 100;
 /** A request carries at most this much, so that it holds up no heartbeat for long. */
@@ -57,7 +57,7 @@ interface HolderProgress {
   fetched: { readonly bytes: number; readonly grownMs: Ms } | null;
   /** The last DAG that the holder has stored, unless it has failed since. */
   whole: { readonly cid: CidText; readonly madeMs: Ms } | null;
-  /** The holder answers, but could not store the last DAG that it has ended. */
+  /** The holder is reachable, but its last attempt to store a DAG failed. */
   isFailing: boolean;
   next: Offer | null;
   /** The blocks that the holder has not been sent, the oldest first. */
@@ -68,7 +68,7 @@ export interface StoredCopies {
   /** The holders that have the DAG, with one of their copies. */
   readonly confirmed: readonly PeerId[];
   readonly copy: CopyStatus;
-  /** Those of them that lack holes of the request. */
+  /** The confirmed holders whose copy is complete except for the request's holes. */
   readonly withHoles: readonly PeerId[];
   readonly failed: readonly PeerId[];
 }
@@ -91,7 +91,7 @@ export interface Replicator {
   /** Whether the holder has stored `base`, or a DAG that was offered a moment ago. */
   isClose(stream: string, peer: PeerId, base: CidText): boolean;
   isFailing(stream: string, peer: PeerId): boolean;
-  /** Whether a holder is still fetching, and has got further since that time. */
+  /** Whether a holder is still fetching, and has made progress since `sinceMs`. */
   hasAdvanced(stream: string, sinceMs: Ms): boolean;
   /** Sends no further request of the stream. Returns the holders that have had one. */
   close(stream: string): PeerId[];
@@ -105,7 +105,7 @@ interface Stream {
 
 const streamsMax = 4096;
 
-/** How many of the first blocks have at most this many bytes. It is at least one. */
+/** The number of leading blocks that fit into `bytesMax`. The first block always counts. */
 function countWithin(blocks: Blocks, bytesMax: number): number {
   let bytes = 0;
   const beyond = blocks.findIndex((block, at) => {
@@ -147,7 +147,7 @@ export function createReplicator(context: EditContext): Replicator {
       return;
     }
     const { bytesDone, lastError } = answer.value;
-    // Under the send limit it may wait for other copies. The holder fails it if those stand still.
+    // Under the send limit it may wait for other copies. The holder fails it if those stall.
     const isThrottled = lastError === null && context.isSendLimited?.(to) === true;
     if (isThrottled || bytesDone > (progress.fetched?.bytes ?? 0))
       progress.fetched = { bytes: bytesDone, grownMs: runtime.nowMs() };

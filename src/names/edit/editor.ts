@@ -49,7 +49,7 @@ const unknownOutcomeCodes: readonly ErrorCode[] = [
   'session-expired',
   'internal',
 ];
-/** One edit alone may be the cause of these. */
+/** Errors that a single edit of a batch may cause. */
 const singleEditCodes: readonly string[] = [
   'bad-request',
   'too-large',
@@ -67,11 +67,11 @@ interface EditorState {
   /** Halved after a failure that one edit may have caused, so that the others get through. */
   batchMax: number;
   failures: number;
-  /** Those that the last search found, until a holder has a state whole. */
+  /** The holes that the last search found. Cleared once a holder has a complete state. */
   holes: readonly CidText[];
 }
 
-/** One try of a batch. */
+/** One attempt to commit a batch. */
 interface Round {
   readonly name: string;
   readonly queue: Queue;
@@ -81,12 +81,12 @@ interface Round {
   readonly leaseIndex: LogIndex;
   /** The edits that the new state has. */
   readonly accepted: readonly PendingEdit[];
-  /** The refusals of the others. They stand only if the base was current. */
+  /** The refusals of the others. They are valid only if the base was current. */
   readonly refusals: ReadonlyMap<PendingEdit, Refusal>;
   readonly tree: AppliedTree;
 }
 
-/** What an edit was judged by. Other changes of the name's row do not concern it. */
+/** The fields that the edits were checked against. If one changes, the batch is retried. */
 const preconditionsOf = (record: NameRecord | null): unknown =>
   record && [
     record.versions[0].version,
@@ -274,7 +274,7 @@ export function createEditor(
     editorState.committed = { index: result.index, atMs: runtime.nowMs() };
     editorState.batchMax = Math.min(editsMax, 2 * editorState.batchMax);
     editorState.failures = 0;
-    // The client's next read must see its edit. The edit holds even if this fails.
+    // The client's next read must see its edit. The edit is committed even if this fails.
     if (context.appliedIndex() < result.index)
       yield* attempt(runtime.call('catalog.catchUp', { timeoutMs: commitMsMin }));
     notify(batch);
@@ -312,7 +312,10 @@ export function createEditor(
     );
   }
 
-  /** The state stays. A put still promises `min` whole copies, and mends its file on them. */
+  /**
+   * Answers a batch that has changed nothing. A put still guarantees `min` complete copies, so its
+   * blocks are sent to the holders, which also repairs a damaged file.
+   */
   function* confirmUnchanged(round: Round, record: NameRecord): Procedure {
     const { name, base, accepted } = round;
     const [{ cid, version }] = record.versions;
@@ -321,7 +324,7 @@ export function createEditor(
       if ((yield* store(round, { cid, wantedBy: { upload: name, forMs: 0 } }, holders)) === null)
         return;
     }
-    // A repeat with the same key must not be made once the name has changed.
+    // Record the idempotency key, or a retry would be applied after the name has changed.
     if (accepted.some(({ edit }) => edit.idempotency !== null)) {
       const { versions, settings } = record;
       return yield* commit(round, cid, version, writeName(name, record, { versions, settings }));

@@ -1,6 +1,6 @@
 /**
  * Plans the commands with which an edit moves a name. They pin the new state where it is stored,
- * and let go of the states that it has passed.
+ * and release the intermediate states that it supersedes.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { holdTemporary, release } from '../../catalog/holds.ts';
@@ -22,7 +22,7 @@ import { beforeEdit, planCompaction } from './runs.ts';
 /** S3 clients expect the space of what they overwrite or delete to come back. */
 const bucketSettings = { ...settingsDefault, keepForMs: 30 * 86_400_000 };
 
-/** A state that has its copies. */
+/** A state that enough holders have stored. */
 export interface NewState {
   readonly name: string;
   readonly cid: CidText;
@@ -69,10 +69,10 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
   const { wallMs, isSearchEnabled, inUse } = context;
   if (record === null) checkNameCount(rows.names);
   const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, isDeletion, wallMs });
-  // A bucket, and a name that was synced without search, stay out of it until they are asked for.
+  // Buckets, and names that were synced without indexing, are indexed only on request.
   const isIndexed = record === null ? !state.isNewBucket : indexing.some((one) => one !== 'none');
   const wantsIndex = isSearchEnabled && isIndexed;
-  // Within a run, the leader asks for one state at a time.
+  // Within a run, the leader has one state indexed at a time.
   const isBehind = older.some(({ edit }, at) => edit === 'passed' && indexing[at] === 'waiting');
   const awaitsIndexing = wantsIndex && (isBehind || older[0]?.edit === 'passed');
   const servesPreviousFiles = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;

@@ -1,6 +1,6 @@
 /**
- * Chooses the first holders of a new name from the leader's list of takers. Beside a member of
- * release 0.5 it chooses those of every state, and prefers the present ones.
+ * Chooses the first holders of a new name from the leader's list of takers. While a member runs
+ * release 0.5, it chooses those of every state, and prefers the present ones.
  */
 import { chooseByScore, scoreOf } from '../../replication/plan/placement.ts';
 import type { Taker } from '../../wire/node-message.ts';

@@ -31,7 +31,7 @@ import {
 } from './queue.ts';
 
 const holdersTtlMs: Ms = 1000;
-/** An editor that gave no answer is passed over for this long. */
+/** An editor that gave no answer is skipped for this long. */
 const cooldownMs: Ms = 5000;
 /** An editor gets a third of the time that its edits have left, within these bounds. */
 const forwardTimeoutMsMin: Ms = 300;
@@ -66,7 +66,7 @@ export function createForwarder(
     return peers;
   }
 
-  /** The leader's entries take the shortest way. */
+  /** Prefers the leader, which commits without an extra round trip. */
   function* editorOf(name: string): Procedure<PeerId> {
     const able = (yield* holdersOf(name)).filter(mayEdit);
     return able.find((peer) => peer === context.leader()) ?? able[0] ?? self;
@@ -149,7 +149,7 @@ export function createForwarder(
 
   return function* edit({ name, edit: attributed, withinMs }) {
     const deadlineMs = runtime.nowMs() + withinMs;
-    // The last try may be too short to meet the obstacle again.
+    // Keep the previous attempt's cause: the last attempt may time out before it finds one.
     let timeoutRefusal = outOfTime;
     for (;;) {
       const pending = createPendingEdit(runtime, { edit: attributed, ticket: null, deadlineMs });

@@ -1,7 +1,8 @@
 /**
  * The *holes* of a name are its files and folders that no running node has whole. A new state may
  * inherit them, so that a lost block costs its file and not the name. A holder that lacks only the
- * holes counts for the edit. It is no copy, so nothing is deleted and no node leaves because of it.
+ * holes counts for the edit. It does not count as a complete copy, so nothing is deleted and no
+ * node leaves because of it.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { EditBase } from '../../catalog/query-edits.ts';

@@ -36,7 +36,7 @@ export function createEditMachine(view: EditView): EditMachine {
   return machineOf<EditServices, EditEvent>({
     start: () => undefined,
     onEvent: ({ id }) => uploads.end(id),
-    // No safety of an edit rests on a time.
+    // The safety of edits does not depend on clocks.
     onSuspended: () => undefined,
     services: {
       edit: createForwarder(context, editHere),

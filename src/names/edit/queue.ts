@@ -1,6 +1,7 @@
 /**
- * The edits that wait on this node, in one queue for each name and role. An edit whose time is up
- * is refused only while nobody can make it. Once it has been sent on, its outcome must be awaited.
+ * The edits that wait on this node, in one queue for each name and role. An edit that times out is
+ * refused only if it can no longer take effect. Once it has been proposed or forwarded, its outcome
+ * must be awaited.
  */
 import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
@@ -14,20 +15,20 @@ import { commitMsMin, logMsMax } from './api.ts';
 export const batchBytesMax = 2 * 1024 * 1024;
 export const batchChangesMax = 2 * changesMax;
 const lingerMsMax: Ms = 50;
-/** An edit that was sent on gets its own answer a moment before this wait for it ends. */
+/** How long past its deadline a proposed or forwarded edit is awaited. It outlasts the commit. */
 const overtimeMs: Ms = commitMsMin + 500;
 
 export interface PendingEdit {
   readonly edit: AttributedEdit;
   readonly bytes: number;
-  /** Set if another forwarder has passed it. */
+  /** Set if another node has forwarded it. */
   readonly ticket: (Ticket & { readonly place: number }) | null;
   readonly deadlineMs: Ms;
   /** The edit is in a proposal or with another editor, and may take effect. */
   isSent: boolean;
   /** null: it has not been made and never will be, but may be tried anew. */
   outcome?: EditOutcome | null;
-  /** What keeps it waiting, as the refusal that it gets when its time is up. */
+  /** The refusal to return on a timeout. It names what the edit is waiting for. */
   timeoutRefusal: () => Refusal;
   readonly decided: Signal;
 }
@@ -70,7 +71,7 @@ export function createPendingEdit(
 
 export const isUndecided = ({ outcome }: PendingEdit): boolean => outcome === undefined;
 
-/** The first outcome stands. The caller hears of it with `notify`. */
+/** Records the outcome, unless there is one. `notify` then wakes the caller. */
 export function decide(pending: PendingEdit, outcome: EditOutcome | null): void {
   if (isUndecided(pending)) pending.outcome = outcome;
 }
@@ -102,7 +103,7 @@ export function logTimeoutOf(scheduler: Scheduler, batch: readonly PendingEdit[]
   return Math.min(logMsMax, Math.max(commitMsMin, leftMs));
 }
 
-/** One name's waiting edits, as the procedure that works them off sees them. */
+/** One name's waiting edits, as the procedure that processes them sees them. */
 export interface Queue {
   /**
    * The first edits that can share a state, up to `count`. They stay in the queue until they are
@@ -112,7 +113,7 @@ export interface Queue {
   batch(count?: number): PendingEdit[];
   /** Takes all edits out of the queue. */
   release(): PendingEdit[];
-  /** What the edits of this queue are refused with if their time ends now. */
+  /** What the edits of this queue are refused with if they time out now. */
   timeoutRefusal: Refusal;
 }
 
@@ -149,7 +150,7 @@ interface Running {
   readonly grown: Signal;
 }
 
-/** Returns the function that queues edits. `work` runs again and again while a name has edits. */
+/** Returns the function that queues edits. `work` is called repeatedly while a name has edits. */
 export function createQueues(
   scheduler: Scheduler,
   work: (name: string, queue: Queue) => Procedure,

@@ -17,7 +17,7 @@ import { isPackPin } from '../../wire/reserved-keys.ts';
 /** Versions pile up while none is verified. A verified one gets past the first limit. */
 export const versionsMax = { unverified: 100, verified: 200 };
 
-/** With null any version will do. With 0 the name must not exist. */
+/** Throws `conflict` unless the name is at `expected`. null accepts any; 0 means no such name. */
 export function checkVersion(
   name: string,
   old: NameRecord | null,
@@ -90,7 +90,7 @@ export function checkQuota(
   );
 }
 
-/** The commands that keep a version pinned. `making` is used if it has no pin yet. */
+/** The commands that keep a version pinned. The given ones create its pin if it has none. */
 export function holdCommands(
   name: string,
   holds: Holds,

@@ -1,8 +1,9 @@
 /**
  * How edits appear in a name's history. Each state that a batch of edits commits is a version. When
- * the next edit follows soon, that state is passed: nobody sees it, and it is soon released. So a
- * run of edits leaves one entry. A few states before a loss stay as steps, to undo it. Neither kind
- * counts towards `keep`, so a busy program pushes nothing out.
+ * the next edit follows soon, that state is marked `passed`: the history hides it, and it is soon
+ * released. So a run of edits leaves one entry. A few states before an overwrite or removal (a
+ * *loss*) are kept as undo points, marked `step`. Neither kind counts towards `keep`, so a busy
+ * program evicts no older version.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { type Indexing, type NameVersion, stepsMax } from '../../catalog/names.ts';
@@ -43,9 +44,9 @@ export interface VersionCopies {
 }
 
 /**
- * The versions that slow holders need, of these, which come newest first. Each needs the newest one
- * that it has, and the next one. Otherwise every state would go before it had fetched it, and it
- * would walk the whole tree again for the next.
+ * Selects the versions that slow holders need. `versions` are newest first. Each holder needs the
+ * newest one that it has, and the next one. Otherwise every state would be released before it had
+ * fetched it, and it would walk the whole tree again for the next.
  */
 export function versionsInUse(versions: readonly VersionCopies[]): Set<LogIndex> {
   const slow = versions[0]?.copies.filter(({ verified }) => !verified) ?? [];
@@ -68,8 +69,9 @@ export interface Compaction {
 }
 
 /**
- * Which states can go. Search needs those that it is working on, and the newest one that it has
- * indexed: the next is indexed as a difference from that. It gets one state of a run at a time.
+ * Selects the states to release. Search needs those that it is working on, and the newest one that
+ * it has indexed: the next is indexed as a difference from that. It gets one state of a run at a
+ * time.
  */
 export function planCompaction(
   versions: Versions,

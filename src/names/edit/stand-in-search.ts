@@ -1,4 +1,4 @@
-/** Asks the leader for further holders, beside the wait for those that were asked already. */
+/** Asks the leader for further holders, while the edit still waits for the current ones. */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { attempt, type Procedure, type Scheduler } from '../../replication/machine/runtime.ts';
 import type { Holders } from './api.ts';
@@ -7,7 +7,7 @@ import type { Holders } from './api.ts';
 const repeatMs: Ms = 1000;
 
 export interface StandInSearch {
-  /** Does nothing while a question is open, or if the same one was asked a moment ago. */
+  /** Does nothing while a request is pending, or if the same one was sent a moment ago. */
   ask(lacking: readonly PeerId[]): void;
   isAsking(): boolean;
 }

@@ -13,7 +13,7 @@ import { type Replicator, silentMs } from './copies.ts';
 import { placeNextState } from './holders.ts';
 
 const retryMs: Ms = 500;
-/** If the forwarder dies, the lease of an upload ends this long after its own time. */
+/** If the forwarder dies, the lease of an upload ends this long after its timeout. */
 export const uploadMarginMs: Ms = 60_000;
 const renewMs: Ms = uploadMarginMs / 3;
 

@@ -1,4 +1,7 @@
-/** Takes the IPNS key from a private name, to delete it or to give it to another. No file goes. */
+/**
+ * Takes the IPNS key from a private name, to delete it or to give it to another. No content
+ * changes.
+ */
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { noName } from '../../catalog/name-versions.ts';

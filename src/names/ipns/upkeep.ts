@@ -1,7 +1,7 @@
 /**
  * The background work for names. It keeps no state that a restart would miss.
  * - The leader signs the records that are due. While a worker leads, the masters do.
- * - Each node hands the current records to its kubo.
+ * - Each node sends the current records to its kubo.
  * - The leader checks the names that follow others.
  *
  * The IPNS libraries are loaded only if a name needs them.
@@ -34,7 +34,7 @@ export interface UpkeepOptions {
 /** One round of each task. */
 export type NameUpkeep = Readonly<Record<'sign' | 'putToKubo' | 'follow', () => Promise<void>>>;
 
-/** The keys that are left alone, each for its own time. */
+/** A set of keys to skip, each until its TTL ends. */
 const createPauses = (): LRUCache<string, true> =>
   new LRUCache({ max: 2 * namesMax, ttlResolution: 0, ttl: pauseMs });
 

@@ -77,7 +77,7 @@ async function attempt(
   return null;
 }
 
-/** With these the name has not moved, and one edit alone may be the cause. */
+/** Errors that leave the name unchanged, and that a single edit of a batch may cause. */
 const singleEditCodes = ['bad-request', 'too-large', 'not-found'];
 
 /** Gives one outcome for each edit, and never rejects. Only the first may expect a version. */

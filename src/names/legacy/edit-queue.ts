@@ -1,5 +1,5 @@
 /**
- * Gathers the waiting edits of a name and passes them to one holder, as release 0.4 does. It is
+ * Gathers the waiting edits of a name and forwards them to one holder, as release 0.4 does. It is
  * used while a member runs that release, and knows no idempotency keys.
  */
 import { LRUCache } from 'lru-cache';
@@ -21,7 +21,7 @@ const forwardTimeoutMs: Ms = 150_000;
 
 export interface LegacyEdits {
   submit(name: string, edit: Edit): Promise<EditOutcome>;
-  /** Applies the edits that another node has passed. */
+  /** Applies the edits that another node has forwarded. */
   take(request: EditRequest): Promise<EditOutcome[]>;
 }
 
@@ -100,7 +100,7 @@ export function createLegacyEdits(deps: NameDeps, stop: AbortSignal): LegacyEdit
 
   const submit = byName(async (name, edits) => {
     const outcomes = await forward({ name, edits });
-    // The edits hold even if this node fails to catch up with them.
+    // The edits are committed even if this node fails to catch up with them.
     await recordOf(name, latestRead()).catch(() => null);
     return outcomes;
   });

@@ -53,7 +53,7 @@ export const temporaryPlanOf =
   ([root]) =>
     planTemporary(deps, target, root);
 
-/** A pin that has changed since belongs to someone else. One that stays expires. */
+/** A pin that has changed since belongs to someone else. If the removal fails, the pin expires. */
 export async function removeTemporary(deps: NameDeps, made: TemporaryPin | null): Promise<void> {
   if (made === null) return;
   const command = { type: 'pin.rm', cid: made.cid, expectedVersion: made.version } as const;

@@ -32,7 +32,7 @@ export function shareClockMs(deps: Pick<PublishDeps, 'reachedWallMs' | 'clusterW
   return Number.isFinite(reachedMs) ? Math.floor(reachedMs) : deps.clusterWallMs();
 }
 
-/** With those that have ended, but still hold their content. */
+/** Includes the shares that have ended, but still hold their content. */
 export async function allShares(deps: PublishDeps, how: Reading): Promise<Row<ShareRow>[]> {
   return (await Array.fromAsync(rowPages(deps, shareRows, how))).flat();
 }
@@ -44,7 +44,7 @@ export async function listShares(deps: PublishDeps, how: Reading): Promise<Share
   return active.sort((a, b) => b.createdAtMs - a.createdAtMs);
 }
 
-/** The holds of the pin that a path starts at. Follows a name whose edits pass that pin. */
+/** The holds of the pin that a path starts at. Follows a name whose edits replace that pin. */
 async function sourceOf(deps: PublishDeps, path: string, root: CidText): Promise<Holds> {
   const read = (cid: CidText): Promise<Holds> => holdsOf(deps, cid, localRead);
   const reference = versionReferenceOf(path);

@@ -1,4 +1,7 @@
-/** No ACL is stored. A read shows what the policy allows, and a write passes if that is true. */
+/**
+ * No ACL is stored. A read shows what the policy allows, and a write succeeds only if it matches
+ * the policy.
+ */
 import type { NameRecord } from '../../catalog/names.ts';
 import { allowsAnonymous } from '../access.ts';
 import { S3Error } from '../error.ts';

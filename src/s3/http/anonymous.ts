@@ -7,7 +7,7 @@ import { getObject } from './object-reads.ts';
 import { handlerOf, isRead, selectorsOf } from './operations.ts';
 import type { S3Request } from './request.ts';
 
-/** Other fields mean nothing, since pages add any to get past a cache. */
+/** Other query parameters are ignored, since web pages add them for cache busting. */
 const objectSubresources =
   /^(acl|attributes|legal-hold|retention|tagging|torrent|uploadId|versionId)$/;
 

@@ -1,4 +1,4 @@
-/** Finds the caller of an S3 request, and slows down those who guess. */
+/** Finds the caller of an S3 request, and rate-limits failed attempts. */
 import type { IncomingMessage } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { AgentError } from '../../base/error.ts';
@@ -12,7 +12,7 @@ import { parseRequestV4 } from './signature.ts';
 import { parseUrlV2 } from './signature-v2.ts';
 import type { BodySigning, UnverifiedSignature } from './unverified-signature.ts';
 
-/** For one address. */
+/** The rate limit on failed attempts, per client address. */
 const failures = { burst: 30, pauseMs: 100 };
 
 export interface Signed {
@@ -39,7 +39,7 @@ export type Authenticate = (
 export function createAuthenticator(tokens: ApiTokens): Authenticate {
   const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
 
-  /** A right signature is never refused, or whoever knows a key's id could lock its owner out. */
+  /** A valid signature is never refused, or whoever knows a key's id could lock its owner out. */
   function countFailure(raw: IncomingMessage): void {
     const address = visitorOf(raw.socket.remoteAddress ?? '');
     const nowMs = performance.now();

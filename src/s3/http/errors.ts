@@ -6,7 +6,7 @@ import { isOverQuota } from '../access.ts';
 import { type S3Code, S3Error } from '../error.ts';
 import { type Answer, xmlAnswer } from './call.ts';
 
-/** Any other failure passes by itself, or on another node. */
+/** Any other failure is transient or limited to this node, and becomes `ServiceUnavailable`. */
 const codes: Partial<Record<ErrorCode, S3Code>> = {
   'bad-request': 'InvalidRequest',
   conflict: 'InvalidRequest',

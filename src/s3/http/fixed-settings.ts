@@ -1,4 +1,4 @@
-/** Reads of the settings that no bucket here can change. AWS answers so for a new bucket. */
+/** Reads of the settings that no bucket here can change. The answers are AWS's defaults. */
 import { type S3Code, S3Error } from '../error.ts';
 import { type Handler, xmlAnswer } from './call.ts';
 import type { XmlFields } from './xml-writer.ts';
@@ -23,7 +23,7 @@ function emptyList(root: string): Handler {
   return (call) => (call.query.has('id') ? one(call) : all(call));
 }
 
-/** By their subresources. */
+/** The handlers, keyed by subresource. */
 export const fixedSettings = {
   accelerate: fixed('AccelerateConfiguration'),
   analytics: emptyList('ListBucketAnalyticsConfigurationResult'),

@@ -4,7 +4,7 @@ import type { Ms } from '../../base/brand.ts';
 import { S3Error } from '../error.ts';
 import { bodyBytesMax } from '../rules.ts';
 
-/** By their names in lower case. */
+/** A form's fields, keyed by lower-case name. */
 export type Fields = ReadonlyMap<string, string>;
 
 export interface SizeRange {

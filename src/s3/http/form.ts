@@ -22,7 +22,7 @@ export function parseFormSignature({ fields }: FormBody): UnverifiedSignature {
   );
 }
 
-/** The policy judges the fields with the file's name in them, and the bucket of the URL. */
+/** The fields as the policy sees them: with the file's name substituted, and the URL's bucket. */
 function fieldsOf({ fields: given, fileName }: FormBody, bucket: string): Fields {
   const fields = new Map<string, string>();
   for (const [name, value] of given)

@@ -62,7 +62,7 @@ export function sentHeadersOf(stored: StoredHeaders, { query }: S3Request): Reco
   return Object.fromEntries([...Object.entries(stored).filter(isStorable), ...overrides]);
 }
 
-/** Each is refused unless its value matches the last pattern, which asks for nothing. */
+/** Headers of unsupported features. Each is refused unless its value matches `harmless`. */
 const unsupported: readonly (readonly [name: RegExp, what: string, harmless?: RegExp])[] = [
   [/^x-amz-(copy-source-)?server-side-encryption/, 'encryption on the server'],
   [/^x-amz-(bucket-)?object-lock-/, 'object locks', /^(false|off)$/i],

@@ -27,7 +27,7 @@ export interface Digests {
 
 export interface DigestedBody {
   readonly content: AsyncIterable<Uint8Array>;
-  /** Is known once the content has ended. */
+  /** Call it only after the content has ended. */
   describe(): Digests;
 }
 

@@ -67,7 +67,7 @@ interface Operation {
   readonly handler?: Handler;
 }
 
-/** It has no field of the query's values, so a presigned URL's signature reaches no log. */
+/** Omits the values of the query, so a presigned URL's signature reaches no log. */
 export function shownPathOf(request: S3Request): string {
   const selectors = selectorsOf(request).join('&');
   return `s3://${escapedPath(`${request.bucket}/${request.key}`)}${selectors && `?${selectors}`}`;

@@ -18,7 +18,7 @@ const skewMsMax: Ms = 15 * 60_000;
 const presignedSecondsMax = 7 * 86_400;
 export const emptySha256 = hash('sha256', '', 'hex');
 
-/** What a request claims. */
+/** The signature parameters of a request, before they are verified. */
 export interface Credential {
   readonly accessKeyId: string;
   /** `DATE/REGION/s3/aws4_request`. Any region will do. */

@@ -1,4 +1,4 @@
-/** What every kind of signature gives the authenticator. */
+/** A parsed signature of any version, which the authenticator verifies with the key's secret. */
 import { S3Error } from '../error.ts';
 
 export const unsignedPayload = 'UNSIGNED-PAYLOAD';

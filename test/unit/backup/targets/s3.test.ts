@@ -33,7 +33,7 @@ test('a listing follows its pages', async () => {
   ]);
 });
 
-test('a write is repeated, and a read goes on where it broke off', async () => {
+test('a write is retried, and a read resumes where it broke off', async () => {
   const bodies: string[] = [];
   const target = await targetOn(async (request, response) => {
     if (request.method === 'PUT') {

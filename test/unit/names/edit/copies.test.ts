@@ -192,7 +192,7 @@ test('among thousands of streams, only the least recently used are forgotten', (
   expect(['old', 'home'].map((stream) => replicator.isInSync(stream, 'a'))).toEqual([false, true]);
 });
 
-test('a holder is in step until a state fails on it', () => {
+test('a holder is in sync until a state fails on it', () => {
   const { replicate, replicator } = startCopying({ b: [copyOf('pinned'), 'stopped'] });
   replicate('s');
   expect(replicator.isInSync('home', 'b')).toBe(true);

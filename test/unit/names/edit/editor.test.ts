@@ -145,7 +145,7 @@ describe('a refused edit takes no effect', () => {
     expect(node.entries()).toHaveLength(3);
   });
 
-  test('if its time ends while the holders store it', () => {
+  test('if it times out while the holders store it', () => {
     const node = startNode();
     node.hold('prepare');
     const outcomes = node.take([put('x'), put('y')], [1000]);
@@ -156,7 +156,7 @@ describe('a refused edit takes no effect', () => {
     expect(statesOf(node)).toEqual(['sy']);
   });
 
-  test('if its time ends in a freeze, before any timer has run', () => {
+  test('if it times out in a freeze, before any timer has run', () => {
     const node = startNode();
     node.answers.prepare = () => {
       node.clock.monoMs = 1000;
@@ -494,7 +494,7 @@ describe('an edit of S3', () => {
     expect(versionOf(node).isDeletion).toBe(isDeletion);
   });
 
-  test('is judged by the quota, and by the parts of the other uploads', () => {
+  test('is checked against the quota, including the parts of the other uploads', () => {
     const record = recordOf('s', 5);
     const settings = { ...record.settings, quotaBytes: 100 };
     const node = startNode({ record: { ...record, settings } });

@@ -143,7 +143,7 @@ test("the name takes over the pin of an upload, but not a user's", () => {
   expect(pinAfter({})).toMatchObject({ keeps: expect.arrayContaining(['name']) });
 });
 
-test('the limits on names and versions hold for edits', () => {
+test('the limits on names and versions apply to edits', () => {
   expect(() => plan([], {}, { names: namesMax })).toThrow('which is the limit');
   expect(() => plan(Array(versionsMax.verified).fill('a synced'))).toThrow('200 versions');
 });

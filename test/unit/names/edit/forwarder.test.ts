@@ -27,7 +27,7 @@ test('an acknowledgement waits until this node has applied the edit', () => {
   expect(outcome()).toEqual(made('new', 11));
 });
 
-test("the editor's refusal stands, and needs no entry", () => {
+test("the editor's refusal is final, and needs no entry", () => {
   const node = startForwarder();
   const refusal = notMade('x is missing', 'not-found');
   node.answers.take = () => ({ outcomes: [refusal] });
@@ -35,7 +35,7 @@ test("the editor's refusal stands, and needs no entry", () => {
   expect(node.entries()).toEqual([]);
 });
 
-test('an edit that comes back is passed to the present holders, under a new ticket', () => {
+test('an edit that comes back is forwarded to the current holders, under a new ticket', () => {
   const node = startForwarder();
   node.answers.take = ({ to }) => {
     Object.assign(node.world, { holders: 'c', committedIndex: 20 });
@@ -85,14 +85,14 @@ describe.each<[string, (node: TestNode) => unknown]>([
   test.each<[string, TestNode['answers']['propose']]>([
     ['gives no answer', failing('no-quorum')],
     ['refuses to settle', () => ({ ok: false, index: 12, code: 'conflict', detail: '' })],
-  ])('and the log %s, no edit is passed again', (_, propose) => {
+  ])('and the log %s, no edit is forwarded again', (_, propose) => {
     const { node, outcomes } = passTwo(propose);
     expect(outcomes).toMatchObject([{ code: 'outcome-unknown' }, { code: 'outcome-unknown' }]);
     expect(editorsOf(node)).toEqual(['b']);
   });
 });
 
-test('an edit that was passed is not refused when its time ends', () => {
+test('an edit that was forwarded is not refused when it times out', () => {
   const node = startForwarder();
   node.hold('take');
   const outcome = node.edit(put('x'), 1000);
@@ -112,7 +112,7 @@ test('an edit that comes back too late is refused with the name of its editor', 
   expect(editorsOf(node)).toEqual(['b']);
 });
 
-test('an edit whose time ends before it has an editor is not passed', () => {
+test('an edit that times out before it has an editor is not forwarded', () => {
   const node = startForwarder();
   node.hold('query');
   const outcome = node.edit(put('x'), 1000);

@@ -35,6 +35,6 @@ test('the holes end once a holder has a state whole', () => {
   expect(node.sent('prepare').at(-1)?.request).not.toHaveProperty('holes');
 });
 
-test('beside a member of release 0.5, a state has no holes', () => {
+test('while a member runs release 0.5, a state has no holes', () => {
   expect(damagedNode({ isMixed: true }).edit('x')).toMatchObject({ code: 'unavailable' });
 });

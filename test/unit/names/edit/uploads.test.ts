@@ -52,7 +52,7 @@ test('a refusal names the cause, although the deadline has cut the last try shor
   expect(spreadUntil(0)).toEqual({ nowMs: 1200, renewals: 0 });
 });
 
-test('an upload gets its time again while a copy advances, and its lease here is renewed', () => {
+test('the timeout of an upload restarts while a copy advances, and its lease here is renewed', () => {
   expect(spreadUntil(3000)).toEqual({ nowMs: 4800, renewals: 3 });
 });
 
