@@ -10,7 +10,8 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Level } from '../../catalog/query-movable.ts';
 import type { CidPage } from '../../catalog/query-placements.ts';
 import type { CopySize, Rebalance } from '../../wire/node-message.ts';
-import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
+import { pinKindOf } from '../../wire/pin-kind.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
 import { holderCopiesOf, targetOf } from '../plan/name-copies.ts';
@@ -169,7 +170,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     const pins = (yield* query('pins.getMany', { cids })).pins
       .filter((pin) => pin !== null)
       // The parts of an upload lie with their bucket, whose holders would have to fetch them back.
-      .filter(({ name, expiresAtMs }) => name !== temporaryName || expiresAtMs === null);
+      .filter((pin) => pinKindOf(pin) !== 'upload');
     const before = context.cluster();
     let levels: readonly Level[] = balance.levels(aim);
     const candidates = pins.map((pin) => holderCopiesOf(pin, before));

@@ -218,6 +218,13 @@ test('an adoption that begins during a pass ends it', () => {
   expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'adoption' });
 });
 
+test("a user's pin moves even if it is named like an upload", () => {
+  const likeUpload = { name: 'unpinned upload', expiresAtMs: 2 ** 48, kind: 'user' } as const;
+  const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 300, likeUpload));
+  fleet.run(300);
+  expect(fleet.tally.bytes).toBeGreaterThan(0);
+});
+
 test('the parts of an upload stay where they are', () => {
   const parts = pinsOn(['a', 'b', 'c'], 300, { name: 'unpinned upload', expiresAtMs: 2 ** 48 });
   const fleet = startFleet(four, parts);
