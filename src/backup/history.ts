@@ -3,7 +3,7 @@
  * clock, and only break ties between snapshots at the same log position.
  */
 import { type BackupHeader, headerOf } from '../store/backup-file.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import type { Generation, PackId, SnapshotId } from './layout.ts';
 import type { ListFacts } from './list-catalog.ts';
 import { forEachParallel } from './parallel.ts';

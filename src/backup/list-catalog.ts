@@ -18,7 +18,7 @@ import { type BackupHeader, extractBackup } from '../store/backup-file.ts';
 import { readSnapshot } from '../store/snapshot-file.ts';
 import { openDatabase } from '../system/sqlite.ts';
 import { corsRows } from '../wire/cors-rules.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import type { ListedName, ListedPin } from './snapshots.ts';
 
 interface PinFacts {

@@ -1,7 +1,7 @@
 /** Finds the names and pins that a target can't fully restore, and what is left of each. */
 import type { CID } from 'multiformats/cid';
 import { wantedCid } from '../content/formats/cid-text.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import { type Restorable, restorable } from './restorable.ts';
 import { covers, type Scope, statesOfNames } from './saved-states.ts';
 import { readList, readWholeList } from './snapshot-files.ts';

@@ -8,8 +8,8 @@ import { temporaryMs } from '../pins/adds.ts';
 import { latestRead } from '../pins/api.ts';
 import { pinNow } from '../pins/listing.ts';
 import type { PlanAdd } from '../replication/add.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import type { Rule } from '../wire/pin-rule.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
 import type { BackupDeps } from './api.ts';
 
 export interface Supply {

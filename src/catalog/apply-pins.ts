@@ -4,7 +4,7 @@
  * on a lease (replication/holder/leases.ts).
  */
 import type { CommandOf, CommandResult } from '../wire/command.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import { type ApplyContext, done, expected, refused, versionConflict } from './apply-context.ts';
 import { dropAddedMetadata, queueIndexedPin } from './apply-index.ts';
 import { isOver } from './apply-operations.ts';

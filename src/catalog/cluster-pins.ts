@@ -6,7 +6,8 @@
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { isPackPin, reservedPrefix } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
+import { reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
 import { isShared, namesHolding } from './holds.ts';
 import { defineQuery, pageLimitMax } from './query.ts';

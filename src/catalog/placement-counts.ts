@@ -7,7 +7,7 @@
  * They do not update it, so `meta` notes the digest of the state that was counted.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import { isPackPinSql } from './packs.ts';
 import { ruleSql, ruleTextOf } from './pin-labels.ts';
 import type { PinRow } from './schema.ts';

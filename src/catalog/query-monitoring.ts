@@ -6,7 +6,7 @@ import {
   monitoringRowNames,
   monitoringRowOf,
 } from '../wire/monitoring-rows.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import { parseLabels, ruleTextOf } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
 import type { Placement } from './placements.ts';

@@ -5,7 +5,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText } from '../base/brand.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import { shareRows } from '../wire/share.ts';
 import { belongsToHolders, holdsGet, isHeldByNameSql } from './holds.ts';
 import { allNames, indexingOf, searchedOf } from './names.ts';

@@ -4,7 +4,7 @@ import { addedNameRows } from '../catalog/added-names.ts';
 import { belongsToHolders, type Holds } from '../catalog/holds.ts';
 import { commit } from '../node/replica/commit.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { isPackPin, temporaryName } from '../wire/reserved-keys.ts';
+import { isPackPin, temporaryName } from '../wire/pin-kind.ts';
 import { localRead, type PinDeps, plainWrite } from './api.ts';
 import { proposerOf } from './changes.ts';
 

@@ -9,7 +9,7 @@ import type { AddOptions, PlanAdd, StoredRoot } from '../replication/add.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import { keepNames } from './added-names.ts';
 import { type PinDeps, plainWrite } from './api.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';

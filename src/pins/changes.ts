@@ -14,7 +14,7 @@ import { commit, idempotencyOf, type Propose } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import type { CatalogReader } from './api.ts';
 import {
   latestRead,

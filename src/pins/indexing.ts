@@ -4,7 +4,7 @@ import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 import { latestRead, type PinDeps } from './api.ts';
 import { existingPinRecord } from './listing.ts';
 

@@ -7,9 +7,8 @@ import { showGiven } from '../catalog/given-cid.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import { pagesOf } from '../system/pages.ts';
-import { pinKindOf } from '../wire/pin-kind.ts';
+import { isPackPin, pinKindOf } from '../wire/pin-kind.ts';
 import { matches as isAllowed, type Tagged } from '../wire/pin-rule.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
 import { latestRead, localRead, type PinDeps, type Reading } from './api.ts';
 import { followingName, resolvePathCid } from './references.ts';
 

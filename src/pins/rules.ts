@@ -19,7 +19,7 @@ import {
 } from '../catalog/pin-request.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { type PinFields, pinFieldsSchema } from '../wire/pin-fields.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import { type Fleet, placementOf, type RuleRequest } from './placement.ts';
 
 /** An expiry this soon counts as a removal for the guard against removing many pins. */

@@ -4,7 +4,7 @@ import { AgentError } from '../base/error.ts';
 import { markPublic, type PublicRoots, publicPinsMax, unmarkPublic } from '../catalog/public.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { isPackPin } from '../wire/reserved-keys.ts';
+import { isPackPin } from '../wire/pin-kind.ts';
 
 const isMarked = (cid: CidText, { pins }: PublicRoots): boolean =>
   pins.some((pin) => pin.cid === cid);

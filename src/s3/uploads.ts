@@ -32,7 +32,7 @@ import { waitForHolders } from '../pins/holder-wait.ts';
 import { blockLoader } from '../pins/references.ts';
 import { rowPages } from '../pins/requests/rows.ts';
 import type { Checksum, ObjectInfo } from '../wire/object-info.ts';
-import { temporaryName } from '../wire/reserved-keys.ts';
+import { temporaryName } from '../wire/pin-kind.ts';
 import type { Row, RowKind } from '../wire/row.ts';
 import { type BucketDeps, bucketOf, checkWriter, editBucket, type ObjectName } from './access.ts';
 import type { S3Deps } from './api.ts';

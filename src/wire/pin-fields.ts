@@ -1,7 +1,8 @@
 /** The fields that users give to a pin, with their limits. They are the same at every API. */
 import { z } from 'zod';
+import { isPackPin } from './pin-kind.ts';
 import { ruleSchema } from './pin-rule.ts';
-import { isPackPin, prefixOf } from './reserved-keys.ts';
+import { prefixOf } from './reserved-keys.ts';
 
 /** Three thousand years; far beyond them there are no dates. */
 const expiresInMsMax = 1e14;

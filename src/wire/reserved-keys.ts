@@ -55,13 +55,6 @@ export const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 export const prefixOf = (kind: IndexingKind): string => `${reservedPrefix}${kind}/`;
 
-/** The pin of a pack is replicated like any other, but users neither see nor count it. */
-export const isPackPin = ({ name }: { readonly name: string }): boolean =>
-  name.startsWith(prefixOf('pack'));
-
-/** The name of the expiring pin that content has while nobody has asked to keep it. */
-export const temporaryName = 'unpinned upload';
-
 /** The kind of a row that indexing wrote; null for any other row. */
 export function kindOf(type: string, key: string): IndexingKind | null {
   if (!isReserved(key)) return null;

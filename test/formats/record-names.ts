@@ -16,7 +16,7 @@ import { moveByEdit } from '../../src/names/legacy/edit-move.ts';
 import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
 import { generateAuthority } from '../../src/node/trust/signatures.ts';
 import type { Command } from '../../src/wire/command.ts';
-import { temporaryName } from '../../src/wire/reserved-keys.ts';
+import { temporaryName } from '../../src/wire/pin-kind.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 import { allFeatures } from '../unit/features.ts';
 import { editedCids, recordedCids } from './recorded-names.ts';

@@ -1,7 +1,7 @@
 /** Queries, filters and answers, which are the same with every engine. */
 import { expect, test } from 'vitest';
 import { idOf, keyOf, removeRow } from '../../src/search/plan/rows.ts';
-import { temporaryName } from '../../src/wire/reserved-keys.ts';
+import { temporaryName } from '../../src/wire/pin-kind.ts';
 import { cidOf } from '../unit/catalog/log-writer.ts';
 import { chunk, file, named, type SetUp } from './fixture.ts';
 

@@ -13,7 +13,7 @@ import {
   linkTo,
 } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { emptyFolder } from '../../content/formats/tree-edit/folders.ts';
-import { temporaryName } from '../../wire/reserved-keys.ts';
+import { temporaryName } from '../../wire/pin-kind.ts';
 import type { Restoring } from './target-contents.ts';
 import { type SendCar, uploadDags } from './upload-dags.ts';
 

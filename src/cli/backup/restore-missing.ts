@@ -12,7 +12,7 @@ import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import { parseCid, wantedCid } from '../../content/formats/cid-text.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import { namesIn } from '../commands/name.ts';

@@ -12,7 +12,7 @@ import {
 import type { PinPut } from '../../catalog/pin-request.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Edit } from '../../wire/edit-message.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 
 /** Versions pile up while none is verified. A verified one gets past the first limit. */
 export const versionsMax = { unverified: 100, verified: 200 };

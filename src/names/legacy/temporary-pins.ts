@@ -14,7 +14,7 @@ import { waitForHolders } from '../../pins/holder-wait.ts';
 import { blockLoader } from '../../pins/references.ts';
 import type { PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { featureRefusal } from '../../wire/features.ts';
-import { temporaryName } from '../../wire/reserved-keys.ts';
+import { temporaryName } from '../../wire/pin-kind.ts';
 import type { NameDeps } from '../api.ts';
 import { addOptionsOf, type StagingStore, type StagingTarget } from '../edit-content.ts';
 

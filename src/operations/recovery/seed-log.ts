@@ -14,7 +14,7 @@ import { openLogStore } from '../../store/log-store.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { pinsInCatalog } from './backup.ts';
 import { neededSeedOf } from './s3-keys.ts';
 

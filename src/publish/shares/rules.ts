@@ -5,7 +5,7 @@ import { type Holds, holdForShare } from '../../catalog/holds.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { type ShareRow, shareIdOf, shareRows } from '../../wire/share.ts';
 
 export const sharesMax = 1000;

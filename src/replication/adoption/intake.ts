@@ -19,7 +19,7 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Command, SimpleCommand } from '../../wire/command.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
 import {
   adoptedPolicyOf,

@@ -8,7 +8,7 @@ import type { CidText, Ms, Term } from '../../base/brand.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { packIn } from '../plan/packs.ts';
 import { cidIn, putRow } from '../plan/rows.ts';
 import { pinsShowing } from './layer-rows.ts';

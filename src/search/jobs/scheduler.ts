@@ -6,7 +6,7 @@ import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { IndexerAnswer } from '../../wire/indexer-message.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
 import { createOutdatedPins, type OutdatedPins, queuedMax } from '../legacy/outdated-pins.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import { cidIn, indexerVersion, type Row, requestIndexing, type Stage } from '../plan/rows.ts';

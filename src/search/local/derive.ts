@@ -2,7 +2,8 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
-import { above, indexingKinds, isPackPin, kindOf } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
+import { above, indexingKinds, kindOf } from '../../wire/reserved-keys.ts';
 import { pinWordsOf } from '../pin-words.ts';
 import type { Layer } from '../plan/layers.ts';
 import { type PackedRow, packedKindOf } from '../plan/packs.ts';

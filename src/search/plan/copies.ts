@@ -3,7 +3,7 @@
  * leaves them. Such pins may also be unrelated, so a copy that reads differently is never dropped.
  */
 import type { Ms } from '../../base/brand.ts';
-import { temporaryName } from '../../wire/reserved-keys.ts';
+import { temporaryName } from '../../wire/pin-kind.ts';
 import type { FileQuery, Hit } from '../api.ts';
 
 type Copy = Pick<Hit, 'cid' | 'path' | 'pinName' | 'inName'>;

@@ -14,7 +14,7 @@ import { type EntryContext, planEntry } from '../../../../src/names/edit/entry.t
 import { versionsMax } from '../../../../src/names/edit/rules.ts';
 import { firstAllocation } from '../../../../src/replication/plan/first-allocation.ts';
 import { requestIndexing } from '../../../../src/search/plan/rows.ts';
-import { temporaryName } from '../../../../src/wire/reserved-keys.ts';
+import { temporaryName } from '../../../../src/wire/pin-kind.ts';
 import { pin } from '../../replication/plan/cluster.ts';
 import { recordOf } from './test-node.ts';
 
