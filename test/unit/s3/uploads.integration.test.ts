@@ -144,6 +144,7 @@ test('a wrong bucket, key or id, and a key that may only read, change nothing', 
   await refused(begin({ bucket: 'other' }), 'NoSuchBucket');
   await refused(buckets.listUploads(owner, 'other'), 'NoSuchBucket');
   await refused(begin({ key: 'a//b' }), 'InvalidArgument');
+  await refused(begin({ key: 'folder/' }), 'InvalidRequest');
   await refused(abort({ ...upload, key: 'other' }), 'NoSuchUpload');
   await refused(abort({ ...upload, id: 'x'.repeat(5000) }), 'NoSuchUpload');
   const caller = { ...owner, scope: 'read' } as const;
