@@ -1,0 +1,50 @@
+/** Checks the lock files, and CONTRIBUTING.md's table of the private parts of libraries. */
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+
+const root = join(import.meta.dirname, '..');
+const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
+const { devDependencies } = JSON.parse(read('package.json'));
+const { packages } = JSON.parse(read('package-lock.json'));
+
+const [section = ''] = /^## Update a library$.*?^## /ms.exec(read('CONTRIBUTING.md')) ?? [];
+const rows = [...section.matchAll(/^\| `(.+?)` \| (.+) \| `(.+)` \|$/gm)].map(
+  ([, library = '', parts = '', file = '']) => ({
+    library,
+    file,
+    parts: [...parts.matchAll(/`(.+?)`/g)].map(([, part = '']) => part),
+  }),
+);
+
+test.each(rows)('$library is exact, and has what $file uses', ({ library, parts, file }) => {
+  const folder = `node_modules/${library}`;
+  expect(devDependencies[library]).toBe(packages[folder].version);
+  const code = globSync('**/*.js', { cwd: join(root, folder), exclude: ['node_modules', 'test'] });
+  const isInLibrary = (part: string) => code.some((path) => read(folder, path).includes(part));
+  expect(parts).not.toEqual([]);
+  expect(parts.filter((part) => !read(file).includes(part) || !isInLibrary(part))).toEqual([]);
+});
+
+test.each([
+  ['ipfs-unixfs-exporter', 'ipfs-unixfs'],
+  ['@chainsafe/libp2p-noise', '@libp2p/utils'],
+  ['@chainsafe/libp2p-yamux', '@libp2p/utils'],
+  ['@libp2p/tcp', '@libp2p/utils'],
+])('%s has no copy of %s beside the exact one', (user, library) => {
+  expect(packages[`node_modules/${user}`].dependencies).toHaveProperty([library]);
+  expect(packages[`node_modules/${user}/node_modules/${library}`]).toBeUndefined();
+});
+
+test('every file that looks as if it used a private part is listed', () => {
+  const privateUse = /(\w\.|[{;] |Reflect\.get\(\w+, ')_[a-z]+[A-Z]|(interface|type) \w*Inside\b/;
+  const files = globSync('src/**/*.ts', { cwd: root }).filter((file) =>
+    privateUse.test(read(file)),
+  );
+  expect(files).toContain('src/content/formats/attributes.ts');
+  expect(files.filter((file) => !section.includes(`\`${file}\``))).toEqual([]);
+});
+
+test.each(['package-lock.json', 'native/package-lock.json'])('%s names no mirror', (file) => {
+  expect(read(file).match(/"resolved": "(?!https:\/\/registry\.npmjs\.org\/).*/)).toBeNull();
+});
