@@ -11,8 +11,9 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { sweep } from '../scripts/bundle/sweep.ts';
+import { serve } from './http-server.ts';
 
 const repository = join(import.meta.dirname, '..');
 let root: string;
@@ -106,7 +107,11 @@ async function commitProject(manifest: object): Promise<void> {
 }
 
 const release = (words: string[], env: Record<string, string> = {}) =>
-  execa(join(root, 'scripts/release'), words, { cwd: root, env, reject: false });
+  execa(join(root, 'scripts/release'), words, {
+    cwd: root,
+    env: { BELLWETHER_NODE_RELEASES: 'none', ...env },
+    reject: false,
+  });
 
 test('a release that fails at its last step leaves the earlier one and its checksum', async () => {
   await commitProject({ name: 'p', version: '1.0.0' });
@@ -115,6 +120,25 @@ test('a release that fails at its last step leaves the earlier one and its check
   expect((await release(['out'], { PATH: `${root}:${process.env.PATH}` })).exitCode).toBe(1);
   expect(readdirSync(join(root, 'out'))).toEqual(['p-1.0.0.tgz', 'p-1.0.0.tgz.sha256']);
   expect(read('out/p-1.0.0.tgz.sha256')).toMatch(/^[0-9a-f]{64} {2}p-1\.0\.0\.tgz\n$/);
+});
+
+test('a release is written only while its Node has the latest security release', async () => {
+  const index = [{ version: 'v24.9.0', security: true }];
+  const { url, close } = await serve((_, response) => response.end(JSON.stringify(index)));
+  onTestFinished(close);
+  const check = 'scripts/checks/node-security.mjs';
+  cpSync(join(repository, check), join(root, check));
+  write('dist/node-version.mjs', 'export const runsOn = () => true;');
+  write('package-lock.json', { packages: { 'node_modules/node': { version: '24.9.0' } } });
+  await commitProject({ name: 'p', version: '1.0.0', optionalDependencies: { node: '^24.9.0' } });
+  const env = { BELLWETHER_NODE_RELEASES: url };
+  expect((await release(['before'], env)).stdout).toMatch(/^\S+\.tgz$/);
+  index.push({ version: 'v24.10.0', security: true });
+  expect(await release(['after'], env)).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('24.10.0 is a security release'),
+  });
+  expect(readdirSync(join(root, 'after'))).toEqual([]);
 });
 
 test("a failed release shows npm's error, or the usage", async () => {

@@ -11,6 +11,19 @@ permissions:
   contents: read
 
 jobs:
+  audit:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: node:24-bookworm
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory '*'
+      - run: npm run build
+      - run: node scripts/checks/components.mjs
+      - if: ${{ !cancelled() }}
+        run: node scripts/checks/node-security.mjs
+
   test:
     # The gate runs on every change, and the long stages every night.
     name: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'gate' || 'long' }}
