@@ -131,7 +131,7 @@ const builtinsAsUsed = {
 function buildId() {
   const hash = createHash('sha256').update(readFileSync(join(root, 'package-lock.json')));
   for (const name of readdirSync(join(root, 'src'), { recursive: true }).sort())
-    if (name.endsWith('.ts')) hash.update(name).update(readFileSync(join(root, 'src', name)));
+    if (/\.[jt]s$/.test(name)) hash.update(name).update(readFileSync(join(root, 'src', name)));
   return hash.digest('hex').slice(0, 12);
 }
 

@@ -2,13 +2,11 @@
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
-import { bytesField, fieldsOf, withLength } from './protobuf.ts';
+import { Message, Wantlist } from './generated/bitswap.js';
+import { entriesMax, lengthPrefixed } from './protobuf.ts';
 
-const fieldNumbers = { wantlist: 1, block: 3, presence: 4 } as const;
 const dontHave = 1;
-/** Priority 1, and `sendDontHave`. */
-const wantFields = Uint8Array.of(0x10, 1, 0x28, 1);
-const cancelFields = Uint8Array.of(0x18, 1);
+const limits = { blocks: entriesMax, presences: entriesMax };
 
 export interface WantEntry {
   readonly cid: CID;
@@ -28,14 +26,12 @@ export interface Answers {
   readonly missing: CID[];
 }
 
-const firstField = (bytes: Uint8Array): Buffer => bytesField(1, bytes);
-
-/** One message with its length before it. */
+/** Returns one length-prefixed message. */
 export function encodeWants(wants: readonly WantEntry[]): Uint8Array {
-  const entries = wants.map(({ cid, isCancel }) =>
-    firstField(Buffer.concat([firstField(cid.bytes), isCancel ? cancelFields : wantFields])),
+  const entries = wants.map(({ cid: { bytes: cid }, isCancel }) =>
+    isCancel ? { cid, cancel: true } : { cid, priority: 1, sendDontHave: true },
   );
-  return withLength(firstField(Buffer.concat(entries)));
+  return lengthPrefixed(Message.encode({ wantlist: Wantlist.encode({ entries }) }));
 }
 
 /** A prefix is four varints: the CID's version, its codec, the hash and the digest's length. */
@@ -50,19 +46,16 @@ function hashIn(prefix: Uint8Array): Omit<ReceivedBlock, 'bytes'> {
 }
 
 function answersIn(message: Uint8Array): Answers {
-  const answers: Answers = { blocks: [], missing: [] };
-  for (const [number, value] of fieldsOf(message)) {
-    if (typeof value === 'number' || number === fieldNumbers.wantlist) continue;
-    const inner = new Map(fieldsOf(value));
-    const first = inner.get(1);
-    const second = inner.get(2) ?? new Uint8Array();
-    if (!(first instanceof Uint8Array)) continue;
-    if (number === fieldNumbers.block && typeof second !== 'number')
-      answers.blocks.push({ ...hashIn(first), bytes: second });
-    if (number === fieldNumbers.presence && second === dontHave)
-      answers.missing.push(CID.decode(first));
-  }
-  return answers;
+  const { blocks, presences } = Message.decode(message, { limits });
+  if (blocks.length + presences.length > entriesMax) throw new RangeError('too many entries');
+  return {
+    blocks: blocks.flatMap(({ prefix, data = new Uint8Array() }) =>
+      prefix ? { ...hashIn(prefix), bytes: data } : [],
+    ),
+    missing: presences.flatMap(({ cid, type }) =>
+      cid && type === dontHave ? CID.decode(cid) : [],
+    ),
+  };
 }
 
 /** Throws `bad-request`. The blocks are views of the message. */

@@ -1,13 +1,13 @@
 /** The messages of libp2p's Kademlia, as far as a client needs them. */
 import { AgentError } from '../../../base/error.ts';
-import { bytesField, fieldsOf, varintField, withLength } from './protobuf.ts';
+import { Message, Peer } from './generated/dht.js';
+import { entriesMax, lengthPrefixed } from './protobuf.ts';
 
 const typeCodes = { putValue: 0, getValue: 1, addProvider: 2, getProviders: 3, findNode: 4 };
-const inMessage = { type: 1, key: 2, record: 3, closer: 8, provider: 9 } as const;
-const inPeer = { id: 1, address: 2 } as const;
-const inRecord = { key: 1, value: 2 } as const;
-/** Further ones are ignored. */
-const most = { closer: 24, providers: 64, addresses: 64 };
+const messageLimits = { closer: entriesMax, providers: entriesMax };
+const peerLimits = { addresses: entriesMax };
+/** Further entries are ignored. */
+const usedMax = { closer: 24, providers: 64, addresses: 64 };
 const idBytesMax = 64;
 const addressBytesMax = 512;
 
@@ -29,51 +29,33 @@ export interface DhtAnswer {
   readonly value: Uint8Array | null;
 }
 
-/** One message with its length before it. */
+/** Returns one length-prefixed message. */
 export function encodeRequest(request: DhtRequest): Uint8Array {
   const { type, key } = request;
-  const fields = [varintField(inMessage.type, typeCodes[type]), bytesField(inMessage.key, key)];
-  if (type === 'putValue') {
-    const record = [bytesField(inRecord.key, key), bytesField(inRecord.value, request.value)];
-    fields.push(bytesField(inMessage.record, Buffer.concat(record)));
-  }
+  const message: Partial<Message> = { type: typeCodes[type], key };
+  if (type === 'putValue') message.record = { key, value: request.value };
   if (type === 'addProvider') {
     const { id, addresses } = request.provider;
-    const peer = [
-      bytesField(inPeer.id, id),
-      ...addresses.map((one) => bytesField(inPeer.address, one)),
-    ];
-    fields.push(bytesField(inMessage.provider, Buffer.concat(peer)));
+    message.providers = [Peer.encode({ id, addresses: [...addresses] })];
   }
-  return withLength(Buffer.concat(fields));
-}
-
-function valuesOf(fields: ReturnType<typeof fieldsOf>, wanted: number): Uint8Array[] {
-  const values: Uint8Array[] = [];
-  for (const [number, value] of fields)
-    if (number === wanted && typeof value !== 'number') values.push(value);
-  return values;
+  return lengthPrefixed(Message.encode(message));
 }
 
 function peerIn(bytes: Uint8Array): ListedPeer[] {
-  const fields = fieldsOf(bytes);
-  const [id] = valuesOf(fields, inPeer.id);
+  const { id, addresses } = Peer.decode(bytes, { limits: peerLimits });
   if (id === undefined || id.length > idBytesMax) return [];
-  const addresses = valuesOf(fields, inPeer.address).filter(
-    ({ length }) => length <= addressBytesMax,
-  );
-  return [{ id, addresses: addresses.slice(0, most.addresses) }];
+  const usable = addresses.filter(({ length }) => length <= addressBytesMax);
+  return [{ id, addresses: usable.slice(0, usedMax.addresses) }];
 }
 
 /** Throws `bad-request`. All bytes of the result are views of the message. */
 export function decodeDhtAnswer(message: Uint8Array): DhtAnswer {
   try {
-    const fields = fieldsOf(message);
-    const [record = new Uint8Array()] = valuesOf(fields, inMessage.record);
+    const { closer, providers, record } = Message.decode(message, { limits: messageLimits });
     return {
-      closer: valuesOf(fields, inMessage.closer).slice(0, most.closer).flatMap(peerIn),
-      providers: valuesOf(fields, inMessage.provider).slice(0, most.providers).flatMap(peerIn),
-      value: valuesOf(fieldsOf(record), inRecord.value)[0] ?? null,
+      closer: closer.slice(0, usedMax.closer).flatMap(peerIn),
+      providers: providers.slice(0, usedMax.providers).flatMap(peerIn),
+      value: record?.value ?? null,
     };
   } catch (cause) {
     throw new AgentError('bad-request', 'its DHT message is malformed', { cause });
