@@ -1,17 +1,25 @@
 /**
- * Reads the XML of a request. The parser forgives what HTML forgives, so this adds the strictness:
- * a document that is cut short must not name another key.
+ * Reads the XML of a request, within limits and without blocking the event loop. The parser is
+ * strict, because a broken document must not name another key.
  */
 import { isUtf8 } from 'node:buffer';
-import { Parser } from 'htmlparser2';
+import { SaxesParser } from 'saxes';
 import { createPace } from '../../content/formats/pace.ts';
 import { S3Error } from '../error.ts';
 import type { Payload } from './payload.ts';
 
 const depthMax = 8;
 const elementsMax = 100_000;
+const attributesMax = 100_000;
 const sliceCharacters = 32 * 1024;
-const predefined = new Map(Object.entries({ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }));
+const reasonCharactersMax = 100;
+const controlsMax = 100_000;
+/**
+ * XML forbids most control characters, and reads a carriage return as a line feed. But a key may
+ * have them, and clients send them raw or as references. So in a text they bypass the parser.
+ */
+const controlForm =
+  /[^\t\n -\ufffd]|&#(0{0,6}(?:[12]?\d|3[01]|6553[45])|x0{0,5}(?:1?[\da-f]|fff[ef]));/gi;
 
 export interface XmlElement {
   /** Without its namespace prefix. */
@@ -32,80 +40,102 @@ export function textOf(parent: XmlElement, name: string): string | undefined {
   throw malformedXml(`${parent.name} takes one ${name}, with text`);
 }
 
-/** The parser's own decoding reads some numbers as Windows-1252, which would change a key. */
-function withReferences(text: string): string {
-  return text.replace(/&(?:#(\d{1,7}|x[0-9a-fA-F]{1,6});|(\w+);)?/g, (all, number, name) => {
-    const code = Number(`0${number}`);
-    const character = code <= 0x10ffff ? String.fromCodePoint(code) : predefined.get(name);
-    if (character?.isWellFormed()) return character;
-    throw malformedXml(`${all.slice(0, 20)} is no character or predefined entity`);
-  });
+function checkLimit(count: number, max: number, what: string): void {
+  if (count > max) throw malformedXml(`it has more than ${max} ${what}`);
 }
 
-/** Yields before each slice of the document. */
+/** Yields after each slice of the document. */
 function* parse(body: Buffer, rootName: string): Generator<void, XmlElement> {
   if (!isUtf8(body)) throw malformedXml('it is not UTF-8');
-  const source = body.toString();
+  // XML 1.1 would read further characters of a key as line feeds.
+  const parser = new SaxesParser({
+    position: false,
+    defaultXMLVersion: '1.0',
+    forceXMLVersion: true,
+  });
   const top: XmlElement = { name: '', children: [], text: '' };
   const open = [top];
   let elements = 0;
-  let tags = 0;
-  let raw = '';
+  let attributes = 0;
+  let controls = 0;
+  /** Whether the parser is inside an element, and outside any tag, comment or CDATA section. */
+  let isInText = false;
 
-  function endText(decode = withReferences): void {
+  function addText(text: string): void {
     const element = open.at(-1) ?? top;
-    if (decode === withReferences && raw.includes('<')) throw malformedXml('a tag is broken');
-    element.text += decode(raw);
-    raw = '';
+    element.text += text;
   }
 
-  const parser: Parser = new Parser(
-    {
-      onopentagname: (name) => {
-        endText();
-        elements += 1;
-        if (open.length > depthMax) throw malformedXml(`it has more than ${depthMax} levels`);
-        if (elements > elementsMax) throw malformedXml(`it has more than ${elementsMax} elements`);
-        const element = { name: name.slice(name.indexOf(':') + 1), children: [], text: '' };
-        open.at(-1)?.children.push(element);
-        open.push(element);
-      },
-      onclosetag: (name, isImplied) => {
-        endText();
-        const isEmptyTag = source.startsWith('/>', parser.endIndex - 1);
-        if (isImplied && !isEmptyTag) throw malformedXml(`${name.slice(0, 40)} is not closed`);
-        if (!isImplied) tags += 1;
-        open.pop();
-      },
-      ontext: (text) => {
-        raw += text;
-      },
-      oncdatastart: () => endText(),
-      oncdataend: () => endText((text) => text),
-      onprocessinginstruction: (name) => {
-        if (name.startsWith('!')) throw malformedXml('it takes no document type and no entities');
-      },
-    },
-    { xmlMode: true, decodeEntities: false },
-  );
-  for (let at = 0; at < source.length; at += sliceCharacters) {
-    yield;
-    parser.write(source.slice(at, at + sliceCharacters));
+  function endMarkup(): void {
+    isInText = open.length > 1;
   }
-  if (open.length > 1) throw malformedXml('it ends early');
-  parser.end();
-  endText();
-  const [root, further] = top.children;
-  if (root === undefined || further !== undefined || top.text.trim() !== '')
-    throw malformedXml('it must be one element');
-  // The parser skips an end tag that has no start.
-  if (!source.includes('<!') && source.split('</').length - 1 !== tags)
-    throw malformedXml('an end tag has no start');
-  if (root.name === rootName) return root;
+
+  parser.on('opentag', ({ name }) => {
+    elements += 1;
+    checkLimit(open.length, depthMax, 'levels');
+    checkLimit(elements, elementsMax, 'elements');
+    const element = { name: name.slice(name.indexOf(':') + 1), children: [], text: '' };
+    open.at(-1)?.children.push(element);
+    open.push(element);
+    endMarkup();
+  });
+  parser.on('attribute', () => {
+    attributes += 1;
+    checkLimit(attributes, attributesMax, 'attributes');
+  });
+  parser.on('closetag', () => {
+    open.pop();
+    endMarkup();
+  });
+  parser.on('text', addText);
+  parser.on('cdata', (text) => {
+    addText(text);
+    endMarkup();
+  });
+  parser.on('comment', endMarkup);
+  parser.on('processinginstruction', endMarkup);
+  parser.on('doctype', () => {
+    throw malformedXml('it takes no document type and no entities');
+  });
+  parser.on('error', ({ message }) => {
+    throw malformedXml(message.slice(0, reasonCharactersMax).replace(/\.$/, ''));
+  });
+
+  function* write(text: string): Generator<void> {
+    for (let at = 0; at < text.length; at += sliceCharacters) {
+      const slice = text.slice(at, at + sliceCharacters);
+      const markupAt = slice.lastIndexOf('<');
+      if (markupAt >= 0) {
+        parser.write(slice.slice(0, markupAt));
+        isInText = false;
+      }
+      parser.write(slice.slice(Math.max(markupAt, 0)));
+      yield;
+    }
+  }
+
+  // A template often leaves a line break before the XML declaration.
+  const source = body.toString().trim();
+  let written = 0;
+  for (const { 0: control, 1: reference, index } of source.matchAll(controlForm)) {
+    controls += 1;
+    checkLimit(controls, controlsMax, 'control characters');
+    yield* write(source.slice(written, index));
+    written = index;
+    if (!isInText) continue;
+    // The empty comment makes the parser report the text before this character.
+    yield* write('<!---->');
+    addText(reference === undefined ? control : String.fromCharCode(Number(`0${reference}`)));
+    written += control.length;
+  }
+  yield* write(source.slice(written));
+  parser.close();
+  const [root] = top.children;
+  if (root?.name === rootName) return root;
   throw malformedXml(`its element must be ${rootName}`);
 }
 
-/** It lets no other work run, so the caller must limit the size. */
+/** Blocks the event loop, so the caller must limit the size. */
 export function smallXmlOf(body: Uint8Array, root: string): XmlElement {
   for (const steps = parse(Buffer.from(body), root); ; ) {
     const step = steps.next();

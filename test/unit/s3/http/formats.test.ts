@@ -76,7 +76,7 @@ test.each([
 
 async function keyIn(xml: string | Buffer): Promise<string | undefined> {
   const open = () => digesting(Readable.from([Buffer.from(xml)]), undefined);
-  return textOf((await readXml({ bytes: null, open }, 'A', 1000)) ?? expect.unreachable(), 'K');
+  return textOf((await readXml({ bytes: null, open }, 'A', 2 ** 22)) ?? expect.unreachable(), 'K');
 }
 
 test.each([
@@ -84,6 +84,10 @@ test.each([
   ['<?xml version="1.0"?>\n<s3:A xmlns:s3="x"><E/><s3:K> a </s3:K></s3:A>\n', ' a '],
   ['<A><K>&lt;&amp;amp;&#x85;&#10;&#x1F600;</K></A>', '<&amp;\x85\n\u{1f600}'],
   ['<A><K>a<![CDATA[<&lt;>]]>b<!-- c -->d</K></A>', 'a<&lt;>bd'],
+  ['\ufeff\n<?xml version="1.0"?>\r\n<A\r\n b=">\r">\r\n<K>Icon\r</K\r>\r\n</A>\r\n', 'Icon\r'],
+  ['<A><K>a\x01b&#1;\r\n&#xD;&#xffff;\uffff</K></A>', 'a\x01b\x01\r\n\r\uffff\uffff'],
+  ['<A><K><![CDATA[>&#1;]]>\r<!-- >\r -->\r<?p >\r?>\r</K></A>', '>&#1;\r\r\r'],
+  ['<?xml version="1.1"?><A><K>\x7f\x85\u2028</K></A>', '\x7f\x85\u2028'],
 ])('%s has the key %j', async (xml, key) => {
   expect(await keyIn(xml)).toBe(key);
 });
@@ -99,6 +103,14 @@ test.each([
   '<A><K>a</X>b</K></A>',
   '<A><K>a</K><K>b</K></A>',
   '<A><K>a<B/></K></A>',
+  '<A><!-- c --><K>a</X>b</K></A>',
+  '<!DOCTYPE A><A/>',
+  '<A b=c><K>a</K></A>',
+  '<A b="c" b="d"><K>a</K></A>',
+  '<A><K>&am\rp;</K></A>',
+  '<A><K>&constructor;</K></A>',
+  '<A><K\x01>a</K></A>',
+  '<A><K>a</K></A',
   '<A/><A/>',
   '<B/>',
   'text',
@@ -106,6 +118,19 @@ test.each([
   Buffer.from('<A><K>\xff</K></A>', 'latin1'),
 ])('%s is refused', async (xml) => {
   await expect(keyIn(xml)).rejects.toMatchObject({ s3Code: 'MalformedXML' });
+});
+
+test.each([
+  ['control characters', '\r'.repeat(100_001)],
+  ['elements', '<B/>'.repeat(100_000)],
+  ['attributes', `<B${' c=""'.repeat(100_001)}/>`],
+])('too many %s are refused', async (what, content) => {
+  await expect(keyIn(`<A>${content}</A>`)).rejects.toThrow(`more than 100000 ${what}`);
+});
+
+test('a text that spans several slices is read whole', async () => {
+  const key = `${'a\u{1f600}'.repeat(5000)}&\r`.repeat(5);
+  expect(await keyIn(xmlDocument('A', { K: key }))).toBe(key);
 });
 
 test('any key survives being written and read', async () => {
