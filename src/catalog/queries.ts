@@ -9,6 +9,7 @@ import { addedNamesOrphaned, addedNamesOthers } from './added-names.ts';
 import { backupsHeld } from './backup-holds.ts';
 import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
 import { drainSeals } from './drain-seals.ts';
+import { pinsFetchPermit } from './fetch-permit.ts';
 import { holdsGet } from './holds.ts';
 import {
   namesCount,
@@ -21,7 +22,6 @@ import {
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
-import { pinsNetworkTerms } from './network-terms.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
@@ -87,7 +87,7 @@ const table = {
   'pins.grouped': pinsGrouped,
   'pins.byLabel': pinsByLabel,
   'pins.predecessors': pinsPredecessors,
-  'pins.networkTerms': pinsNetworkTerms,
+  'pins.fetchPermit': pinsFetchPermit,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,

@@ -178,14 +178,14 @@ export interface MemberFacts {
   /** Whether the failure detector takes the member with this content host to be alive. */
   isRunning(host: string): Promise<boolean>;
   /** null if this node may not look the pin up on the IPFS network. */
-  networkTermsOf(cid: CidText): Promise<NetworkTerms | null>;
+  fetchPermitOf(cid: CidText): Promise<FetchPermit | null>;
 }
 
 /** For an engine outside an agent. */
 export const noMemberFacts: MemberFacts = {
   holdersOf: async () => [],
   isRunning: async () => false,
-  networkTermsOf: async () => null,
+  fetchPermitOf: async () => null,
 };
 
 export interface SendSettings {
@@ -213,10 +213,10 @@ export interface PinStatus {
   readonly lacksOnlyHoles?: boolean | undefined;
 }
 
-/** How this node may look a pin up on the IPFS network. */
-export interface NetworkTerms {
+/** Allows this node to search the IPFS network for a pin. */
+export interface FetchPermit {
   /** The number of holders whose turn comes before this node's. */
-  readonly place: number;
+  readonly holdersAhead: number;
   /** Multiaddrs from the pin's requests. */
   readonly origins: readonly string[];
 }

@@ -185,9 +185,9 @@ export async function openContentService(
   });
   const { ipfsNetwork } = options;
   const network = ipfsNetwork?.fetch ? createNetworkService(ipfsNetwork) : null;
-  const termsOf = (deps.members ?? noMemberFacts).networkTermsOf;
-  const widen = network
-    ? withNetwork({ service: network, stores: exchange, termsOf })
+  const permitOf = (deps.members ?? noMemberFacts).fetchPermitOf;
+  const withFallback = network
+    ? withNetwork({ service: network, stores: exchange, permitOf })
     : ipfsNetwork && withoutNetwork;
   const runner = createPinRunner(
     {
@@ -196,7 +196,7 @@ export async function openContentService(
       links,
       verifiedBlocks,
       exchange: forPins,
-      widen,
+      withFallback,
       pushed,
       smallPins,
       wallMs: Date.now,

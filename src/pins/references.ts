@@ -179,8 +179,8 @@ export const isDerived = (text: string): boolean =>
  * somebody has asked for by that very CID goes on.
  */
 export async function markDerived(deps: Deps, cid: CidText): Promise<SimpleCommand[]> {
-  const { value: terms } = await deps.query('pins.networkTerms', { cid }, localRead);
-  return terms === null ? [derivedPut(cid)] : [];
+  const { value: permit } = await deps.query('pins.fetchPermit', { cid }, localRead);
+  return permit === null ? [derivedPut(cid)] : [];
 }
 
 /** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */

@@ -19,9 +19,9 @@ import type { Answer } from '../wire/answers/answer.ts';
 import { multiaddrOfUrl } from './address.ts';
 
 const hourMs: Ms = 3_600_000;
-const repeatMs: Ms = 12 * hourMs;
+const reprovideMs: Ms = 12 * hourMs;
 /** The DHT keeps a provider's address for this long. */
-const lastsMs: Ms = 24 * hourMs;
+const addressTtlMs: Ms = 24 * hourMs;
 const overdueMs: Ms = 6 * hourMs;
 /** An older catalog may show as public what has become private. */
 const staleMsMax: Ms = 300_000;
@@ -63,7 +63,7 @@ interface Entry extends Subject {
   storedMs: Ms;
   confirmedMs: Ms;
   dueMs: Ms;
-  tryMs: Ms;
+  nextTryMs: Ms;
   failures: number;
   error: string | null;
   isRunning: boolean;
@@ -84,12 +84,12 @@ export function createAnnouncer(
   let running = 0;
   let sweptTo = 0;
   let listed = { appliedIndex: -1, atMs: 0 };
-  let checkMs: Ms = 0;
+  let nextCheckMs: Ms = 0;
   let isChecking = false;
-  /** What the last check has found. `undefined` before the first one. */
-  let ofDht: string | null | undefined;
-  let ofGateway: string | null = null;
-  let ofRound: string | null = null;
+  /** The error of the last check, or null. `undefined` before the first check. */
+  let dhtError: string | null | undefined;
+  let gatewayError: string | null = null;
+  let overdueError: string | null = null;
 
   const isStale = (): boolean => (deps.freshness().staleMs ?? Infinity) > staleMsMax;
 
@@ -105,7 +105,7 @@ export function createAnnouncer(
       if (record !== null) subjects.set(`@${name.name}`, { cid, record });
     }
     const nowMs = wallMs();
-    const never = { storedMs: -Infinity, confirmedMs: -Infinity, dueMs: nowMs, tryMs: nowMs };
+    const never = { storedMs: -Infinity, confirmedMs: -Infinity, dueMs: nowMs, nextTryMs: nowMs };
     const kept = [...subjects].map(([key, subject]): [string, Entry] => {
       const old = entries.get(key);
       if (old !== undefined && old.record?.base64 === subject.record?.base64) return [key, old];
@@ -122,22 +122,26 @@ export function createAnnouncer(
 
   async function check(): Promise<void> {
     const problemOf = (work: Promise<void>) => work.then(() => null, errorText);
-    const wasFailing = Boolean(ofDht ?? ofGateway);
-    const isFirst = ofDht === undefined;
+    const wasFailing = Boolean(dhtError ?? gatewayError);
+    const isFirst = dhtError === undefined;
     isChecking = true;
-    [ofDht, ofGateway] = await Promise.all([
+    [dhtError, gatewayError] = await Promise.all([
       problemOf(service.call('reach')),
       problemOf(service.call('checkGateway', url, probeCid)),
     ]);
     isChecking = false;
-    const isFailing = (ofDht ?? ofGateway) !== null;
-    checkMs = wallMs() + (isFailing ? checkEveryMs.failing : checkEveryMs.working);
+    const isFailing = (dhtError ?? gatewayError) !== null;
+    nextCheckMs = wallMs() + (isFailing ? checkEveryMs.failing : checkEveryMs.working);
     if (isFailing && !wasFailing)
-      logger.warn({ detail: ofDht ?? ofGateway }, "this node can't announce to the IPFS network");
+      logger.warn(
+        { detail: dhtError ?? gatewayError },
+        "this node can't announce to the IPFS network",
+      );
     else if (!isFailing && (isFirst || wasFailing))
       logger.info('this node can announce to the IPFS network');
     if (wasFailing && !isFailing)
-      for (const entry of entries.values()) entry.tryMs = Math.min(entry.tryMs, entry.dueMs);
+      for (const entry of entries.values())
+        entry.nextTryMs = Math.min(entry.nextTryMs, entry.dueMs);
     startDue();
   }
 
@@ -154,7 +158,7 @@ export function createAnnouncer(
     const facts = { cid, ipns: record?.id };
     try {
       if (!(await isStillPublic(entry))) return;
-      if (wallMs() - entry.storedMs >= repeatMs) {
+      if (wallMs() - entry.storedMs >= reprovideMs) {
         await (record === undefined
           ? service.callWith({ signal }, 'provide', cid, multiaddrOfUrl(new URL(url)))
           : service.callWith(
@@ -170,25 +174,25 @@ export function createAnnouncer(
           entry.confirmedMs = -Infinity;
           throw thrown;
         });
-      const isNews = entry.confirmedMs === -Infinity || entry.failures > 0;
-      logger[isNews ? 'info' : 'debug'](facts, 'announced to the IPFS network');
-      const dueMs = entry.storedMs + repeatMs;
+      const isChange = entry.confirmedMs === -Infinity || entry.failures > 0;
+      logger[isChange ? 'info' : 'debug'](facts, 'announced to the IPFS network');
+      const dueMs = entry.storedMs + reprovideMs;
       const confirmedMs = entry.storedMs;
-      Object.assign(entry, { confirmedMs, dueMs, tryMs: dueMs, failures: 0, error: null });
+      Object.assign(entry, { confirmedMs, dueMs, nextTryMs: dueMs, failures: 0, error: null });
     } catch (thrown) {
       if (signal.aborted) return;
       entry.failures += 1;
       entry.error = errorText(thrown);
       // A failed check has been logged, and explains the failures of all entries.
-      const level = entry.failures === 1 && !(ofDht ?? ofGateway) ? 'warn' : 'debug';
+      const level = entry.failures === 1 && !(dhtError ?? gatewayError) ? 'warn' : 'debug';
       logger[level]({ ...facts, detail: entry.error }, 'an announcement failed, and is retried');
-      entry.tryMs = wallMs() + backoffMs(retry, entry.failures);
-      checkMs = Math.min(checkMs, wallMs() + checkEveryMs.failing);
+      entry.nextTryMs = wallMs() + backoffMs(retry, entry.failures);
+      nextCheckMs = Math.min(nextCheckMs, wallMs() + checkEveryMs.failing);
     }
   }
 
   function startDue(): void {
-    while (running < atOnce && ofDht === null && !isStale()) {
+    while (running < atOnce && dhtError === null && !isStale()) {
       const entry = queue.pop();
       if (entry === undefined) return;
       running += 1;
@@ -203,28 +207,28 @@ export function createAnnouncer(
   }
 
   async function round(): Promise<void> {
-    if (!isChecking && wallMs() >= checkMs) void check();
+    if (!isChecking && wallMs() >= nextCheckMs) void check();
     const { appliedIndex } = deps.freshness();
     // A record expires without any change of the catalog.
     if (appliedIndex !== listed.appliedIndex || wallMs() - listed.atMs > hourMs) await list();
     const nowMs = wallMs();
     // Names that change all the time are always new, and must not let other records lapse.
-    const rankOf = ({ confirmedMs, failures, dueMs }: Entry): number =>
+    const priorityOf = ({ confirmedMs, failures, dueMs }: Entry): number =>
       failures > 0 ? 0 : 1 + Number(confirmedMs === -Infinity || nowMs - dueMs > overdueMs);
     // Neighbours share their walk and their connections, so a sweep goes round the key space.
     const aheadOf = ({ position }: Entry): number => (position - sweptTo - 1) >>> 0;
     // The last one starts first.
     queue = [...entries.values()]
-      .filter(({ isRunning, tryMs }) => !isRunning && tryMs <= nowMs)
-      .sort((a, b) => rankOf(a) - rankOf(b) || aheadOf(b) - aheadOf(a));
-    ofRound = overdue();
+      .filter(({ isRunning, nextTryMs }) => !isRunning && nextTryMs <= nowMs)
+      .sort((a, b) => priorityOf(a) - priorityOf(b) || aheadOf(b) - aheadOf(a));
+    overdueError = overdue();
     startDue();
   }
 
-  function obstacleOf(key: string): string | null {
+  function pendingReasonOf(key: string): string | null {
     const entry = entries.get(key);
-    if (entry !== undefined && wallMs() - entry.confirmedMs < lastsMs) return null;
-    return ofDht ?? (isStale() ? staleText : entry?.error) ?? 'waiting';
+    if (entry !== undefined && wallMs() - entry.confirmedMs < addressTtlMs) return null;
+    return dhtError ?? (isStale() ? staleText : entry?.error) ?? 'waiting';
   }
 
   function overdue(): string | null {
@@ -244,14 +248,16 @@ export function createAnnouncer(
       if (name !== undefined && unlisted.has(name))
         return { announced: false, why: 'a name without listings is never announced' };
       const why =
-        ofGateway ?? obstacleOf(cid) ?? (name === undefined ? null : obstacleOf(`@${name}`));
+        gatewayError ??
+        pendingReasonOf(cid) ??
+        (name === undefined ? null : pendingReasonOf(`@${name}`));
       return { announced: why === null, why };
     },
     findings: () => {
       const details: [Finding['code'], string | null | undefined][] = [
-        ['dht-unreachable', ofDht],
-        ['gateway-unusable', ofGateway],
-        ['announcements-overdue', (ofDht ?? ofGateway) ? null : ofRound],
+        ['dht-unreachable', dhtError],
+        ['gateway-unusable', gatewayError],
+        ['announcements-overdue', (dhtError ?? gatewayError) ? null : overdueError],
       ];
       return details.flatMap(([code, detail]) => (detail ? { code, detail } : []));
     },

@@ -15,17 +15,17 @@ export const providerIn = (source: string | undefined): string | null =>
   source?.startsWith(networkSources.from) ? source.slice(networkSources.from.length) : null;
 
 /** In a copy's error, this follows what the members have answered. */
-export const ofNetworkText = 'on the IPFS network: ';
+export const networkErrorPrefix = 'on the IPFS network: ';
 
 /** The error of an attempt whose first search found no free slot. */
-export const searchPutOff = 'the search of the IPFS network waits for other searches';
+export const searchDeferredText = 'the search of the IPFS network waits for other searches';
 
 /**
- * The status for users. A store keeps a copy whose search was put off as `unavailable`, so that its
- * retries back off and take no slots from new pins. But nothing has failed yet.
+ * The status for users. A store keeps a copy whose search was deferred as `unavailable`, so that
+ * its retries back off and take no slots from new pins. But nothing has failed yet.
  */
 export function shownStatusOf(status: CopyStatus): CopyStatus {
   const { state, lastError, source = networkSources.queued } = status;
-  if (state !== 'unavailable' || withoutCode(lastError ?? '') !== searchPutOff) return status;
+  if (state !== 'unavailable' || withoutCode(lastError ?? '') !== searchDeferredText) return status;
   return { ...status, state: 'queued', lastError: null, source };
 }

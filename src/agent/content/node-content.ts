@@ -33,13 +33,13 @@ function memberFactsOf({ node, health }: NodeContentDeps): MemberFacts {
   const { self, directory, stores } = node;
   const query = createCachedQuery(stores.catalog);
   return {
-    networkTermsOf: async (cid) => {
-      const terms = await query('pins.networkTerms', { cid });
-      const place = terms?.peers.indexOf(self) ?? -1;
-      return terms === null || place < 0 ? null : { place, origins: terms.origins };
+    fetchPermitOf: async (cid) => {
+      const permit = await query('pins.fetchPermit', { cid });
+      const holdersAhead = permit?.peers.indexOf(self) ?? -1;
+      return permit === null || holdersAhead < 0 ? null : { holdersAhead, origins: permit.origins };
     },
     holdersOf: async (cid) => {
-      // Uncached, or reads would displace the terms of the pins that are retried.
+      // Uncached, or reads would displace the permits of the pins that are retried.
       const peers = (await stores.catalog.query('pins.get', { cid })).value?.allocation.peers ?? [];
       return directory.providers((peer) => peers.includes(peer)).map(({ peerId }) => peerId);
     },

@@ -6,7 +6,7 @@ import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
-import { ofNetworkText, providerIn } from '../../wire/network-status.ts';
+import { networkErrorPrefix, providerIn } from '../../wire/network-status.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
 import { unknownCopyText } from '../../wording/copy-text.ts';
 import { apiPages } from '../client/pages.ts';
@@ -110,7 +110,7 @@ export function pinText(pin: Pin): string {
 function failureOf({ verified, copies }: Pin): string | null {
   const error = copies.find(({ status }) => status?.lastError)?.status?.lastError;
   if (verified !== 0 || !error) return null;
-  return withoutCode(error.slice(Math.max(0, error.indexOf(ofNetworkText))));
+  return withoutCode(error.slice(Math.max(0, error.indexOf(networkErrorPrefix))));
 }
 
 /** One row per pin; the columns that few pins need appear only if one does. */

@@ -15,7 +15,7 @@ import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
 import { storeError } from '../stores/store-error.ts';
-import type { Widen } from '../transfer/network/network-exchange.ts';
+import type { NetworkFallback } from '../transfer/network/network-exchange.ts';
 import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps, DagFetchOptions } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
@@ -60,7 +60,7 @@ export interface PinRunnerDeps extends DagFetchDeps {
   readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
   readonly smallPins: Pick<SmallPins, 'underWay'>;
   /** Adds the IPFS network to the sources of one attempt. @default it is not added */
-  readonly widen?: Widen | undefined;
+  readonly withFallback?: NetworkFallback | undefined;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
@@ -185,7 +185,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       job.source = source;
       if (isNews) report(job, row.attempts, job.state === row.state ? row.lastError : null);
     }
-    const exchange = deps.widen?.(deps.exchange, root, onSource) ?? deps.exchange;
+    const exchange = deps.withFallback?.(deps.exchange, root, onSource) ?? deps.exchange;
     const here = store.has(blockKey(root)) || store.adopt(row.id, blockKey(root));
     const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
     const fetchUpTo = async (bytesMax: number): Promise<boolean> => {

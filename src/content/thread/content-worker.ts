@@ -266,7 +266,7 @@ async function run(): Promise<void> {
         onDamage: (damage) => post({ type: 'content-damage', damage }),
         onBackend: post,
         members: {
-          networkTermsOf: (cid) => agent.call('networkTermsOf', cid),
+          fetchPermitOf: (cid) => agent.call('fetchPermitOf', cid),
           holdersOf: (cid) => agent.call('holdersOf', cid),
           isRunning: (host) => agent.call('isRunning', host),
         },

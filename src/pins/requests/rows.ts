@@ -10,7 +10,7 @@
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
-import { requestPrefix } from '../../catalog/network-terms.ts';
+import { requestPrefix } from '../../catalog/fetch-permit.ts';
 import { pagesOf } from '../../system/pages.ts';
 import type { RequestedPin } from '../../wire/pinning.ts';
 import { privatePrefixes } from '../../wire/reserved-keys.ts';

@@ -208,7 +208,7 @@ test('no page reads a whole table', () => {
     'holds.get': [{ cids: [cidOf(1)] }],
     'names.find': [{ id: 'example.org' }],
     'names.domainRows': [{ domains: ['example.org'] }],
-    'pins.networkTerms': [{ cid: cidOf(1) }],
+    'pins.fetchPermit': [{ cid: cidOf(1) }],
     'public.has': [{ cid: cidOf(1) }],
     'public.byCid': [{ cid: cidOf(1) }],
     'public.among': [{ cids: [cidOf(1)] }],

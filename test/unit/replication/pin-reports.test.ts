@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { requestProgressOf } from '../../../src/pins/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
-import { searchPutOff } from '../../../src/wire/network-status.ts';
+import { searchDeferredText } from '../../../src/wire/network-status.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
 import { startLeader } from './leader/test-leader.ts';
 import { pinRecord } from './pin-catalog.ts';
@@ -114,7 +114,7 @@ test('without a leader and a running store, a pin is shown and no copy is known'
 test('a copy that waits to search the IPFS network is queued, and has no error', async () => {
   const { settle, node, shown } = setUp();
   const missed = { ...pinStatus('x', 'unavailable'), lastError: 'unavailable: no provider' };
-  node('a').listed = [{ ...missed, lastError: `unavailable: ${searchPutOff}` }];
+  node('a').listed = [{ ...missed, lastError: `unavailable: ${searchDeferredText}` }];
   node('b').listed = [missed];
   settle();
   const { copies, why } = await shown();

@@ -61,7 +61,7 @@ function endpointOf(address: string): Endpoint | null {
 }
 
 /** Says why none of a provider's addresses is dialled. */
-export function refusalOf(addresses: readonly string[]): string {
+export function undialableReasonOf(addresses: readonly string[]): string {
   const transportOf = (address: string): string =>
     address.includes('/p2p-circuit')
       ? 'a relay'
@@ -74,12 +74,12 @@ export function refusalOf(addresses: readonly string[]): string {
 }
 
 export interface AddressPolicy {
-  /** Every connection must use it, since only then a name's address is known. */
+  /** Every connection must resolve names with this, which filters the resulting addresses. */
   readonly lookup: LookupFunction;
   /** Whether libp2p may dial this multiaddr. */
   isDialable(address: string): boolean;
-  /** The origin of an HTTP provider that may be asked, or null. */
-  originOf(address: string): string | null;
+  /** The base URL of an HTTP provider that may be dialled, or null. */
+  httpUrlOf(address: string): string | null;
 }
 
 export function createAddressPolicy(allowsPrivate: boolean): AddressPolicy {
@@ -92,6 +92,6 @@ export function createAddressPolicy(allowsPrivate: boolean): AddressPolicy {
   return {
     lookup: allowsPrivate ? lookup : publicLookup,
     isDialable: (address) => allowedOf(address)?.origin === null,
-    originOf: (address) => allowedOf(address)?.origin ?? null,
+    httpUrlOf: (address) => allowedOf(address)?.origin ?? null,
   };
 }

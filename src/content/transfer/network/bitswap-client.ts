@@ -22,9 +22,9 @@ const streamsMax = 256;
 const unwantedBytesMax = 16 * blockBytesMax;
 /** Some receivers end a stream after five seconds. */
 const streamAgeMsMax: Ms = 2000;
-/** The entries of this time share a message. */
-const gatherMs: Ms = 4;
-/** On a slow link the peer's consent to a stream waits behind the blocks that it is sending. */
+/** Wants and cancels within this time are sent in one message. */
+const batchMs: Ms = 4;
+/** On a slow link a new stream's negotiation waits behind the blocks that the peer is sending. */
 const openMsMax: Ms = 300_000;
 
 type OnBytes = (count: number) => void;
@@ -43,7 +43,7 @@ function createPeer(connection: Connection) {
   const queued: WantEntry[] = [];
   let sender: { readonly stream: Stream; readonly untilMs: Ms } | null = null;
   let unwantedBytes = 0;
-  /** Each with the number of its waiting requests. */
+  /** The progress listeners, each with its number of pending requests. */
   const listeners = new Map<OnBytes, number>();
 
   function fail(thrown: unknown): void {
@@ -58,30 +58,30 @@ function createPeer(connection: Connection) {
 
   async function flush(): Promise<void> {
     if (sender?.stream.status !== 'open' || performance.now() > sender.untilMs) {
-      const how = { signal: AbortSignal.timeout(openMsMax) };
-      await sender?.stream.close(how).catch(() => undefined);
-      const stream = await connection.newStream(protocol, how);
+      const options = { signal: AbortSignal.timeout(openMsMax) };
+      await sender?.stream.close(options).catch(() => undefined);
+      const stream = await connection.newStream(protocol, options);
       sender = { stream, untilMs: performance.now() + streamAgeMsMax };
     }
     sender.stream.send(encodeWants(queued.splice(0)));
   }
 
   function send(entry: WantEntry): void {
-    if (queued.push(entry) === 1) setTimeout(() => inOrder(flush).catch(disconnect), gatherMs);
+    if (queued.push(entry) === 1) setTimeout(() => inOrder(flush).catch(disconnect), batchMs);
   }
 
-  function answer(key: BlockKey, bytes: Uint8Array | null): boolean {
+  function resolveWant(key: BlockKey, bytes: Uint8Array | null): boolean {
     for (const waiter of wants.get(key) ?? []) waiter.resolve(bytes);
     return wants.delete(key);
   }
 
-  async function take(message: Uint8Array): Promise<void> {
+  async function onMessage(message: Uint8Array): Promise<void> {
     const { blocks, missing } = decodeAnswers(message);
     // The peer remembers such a want, and would send the block once it has it.
-    for (const cid of missing) if (answer(blockKey(cid), null)) send({ cid, isCancel: true });
+    for (const cid of missing) if (resolveWant(blockKey(cid), null)) send({ cid, isCancel: true });
     for (const { code, size, bytes } of blocks) {
       const digest = await hasherOf(code)?.digest(bytes, { truncate: size });
-      if (digest?.size === size && answer(blockKey(CID.createV1(rawCode, digest)), bytes))
+      if (digest?.size === size && resolveWant(blockKey(CID.createV1(rawCode, digest)), bytes))
         unwantedBytes = Math.max(0, unwantedBytes - bytes.length);
     }
   }
@@ -97,7 +97,7 @@ function createPeer(connection: Connection) {
         if (unwantedBytes > unwantedBytesMax) throw new Error('it sends what nobody has asked for');
         for (const onBytes of listeners.keys()) onBytes(chunk.byteLength);
         for (const message of decoder.decode(chunk))
-          if (wants.size > 0) await take(message.subarray());
+          if (wants.size > 0) await onMessage(message.subarray());
         if (hasEnded) break;
       }
       await stream.close();
@@ -117,7 +117,7 @@ function createPeer(connection: Connection) {
     });
   }
 
-  /** Returns the function that ends it. */
+  /** Returns a function that removes the listener. */
   function listen(onBytes: OnBytes): () => void {
     listeners.set(onBytes, (listeners.get(onBytes) ?? 0) + 1);
     return () => {

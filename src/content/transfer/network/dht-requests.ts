@@ -1,6 +1,6 @@
 /**
  * Sends the requests of all walks to the DHT's peers. It bounds the dials, the requests and the
- * idle connections, and does not dial a silent peer again for each walk.
+ * idle connections, and backs off from peers that do not answer.
  */
 import type { Connection } from '@libp2p/interface';
 import { lpStream } from '@libp2p/utils';
@@ -16,14 +16,14 @@ import type { NetworkHost } from './network-host.ts';
 const protocol = '/ipfs/kad/1.0.0';
 const dialsMax = 48;
 const requestsMax = 64;
-const idleLinksMax = 64;
+const idleConnectionsMax = 64;
 const idleMs: Ms = 20_000;
 const slowMs: Ms = 2000;
 const timeoutMs: Ms = 10_000;
-const silentForMs: Ms = 120_000;
+const backoffMs: Ms = 120_000;
 const answerBytesMax = 512 * 1024;
 
-export interface Question {
+export interface RequestOptions {
   /** It is sent first, on the same stream, so the peer has handled it when it answers. */
   readonly write?: DhtRequest | undefined;
   readonly read: DhtRequest;
@@ -32,26 +32,26 @@ export interface Question {
 }
 
 export interface DhtRequests {
-  ask(peer: DhtPeer, question: Question): Promise<DhtAnswer>;
-  /** Lets these peers be dialled again, or all. The fault may have been this node's. */
-  forgive(peers?: readonly DhtPeer[]): void;
+  ask(peer: DhtPeer, options: RequestOptions): Promise<DhtAnswer>;
+  /** Ends the backoff of these peers, or of all. The fault may have been this node's. */
+  clearBackoff(peers?: readonly DhtPeer[]): void;
 }
 
 /** A connection to a peer, or its dial. */
-interface Link {
+interface PooledConnection {
   readonly opened: Promise<Connection>;
-  /** Resolves when it is open, or has taken too long. */
+  /** Resolves to true after `slowMs`, or to false if the dial ends earlier. */
   readonly isSlow: Promise<boolean>;
   connection: Connection | null;
   users: number;
 }
 
-/** With the addresses, so that a liar can't silence another peer. */
+/** Includes the addresses, so that false ones can't put an honest peer into backoff. */
 const keyOf = ({ id, addresses }: DhtPeer): string => `${id} ${addresses.toSorted()}`;
 
-async function exchange(
+async function roundTrip(
   connection: Connection,
-  { write, read }: Question,
+  { write, read }: RequestOptions,
   signal: AbortSignal,
 ): Promise<DhtAnswer> {
   const stream = await connection.newStream(protocol, {
@@ -78,30 +78,30 @@ async function exchange(
 export function createDhtRequests(host: NetworkHost): DhtRequests {
   const dials = createSemaphore(dialsMax);
   const requests = createSemaphore(requestsMax);
-  const links = new Map<string, Link>();
-  const silent = new LRUCache<string, true>({ max: 4096, ttl: silentForMs });
-  const idle = new LRUCache<string, Link>({
-    max: idleLinksMax,
+  const pool = new Map<string, PooledConnection>();
+  const backoff = new LRUCache<string, true>({ max: 4096, ttl: backoffMs });
+  const idle = new LRUCache<string, PooledConnection>({
+    max: idleConnectionsMax,
     ttl: idleMs,
     ttlAutopurge: true,
-    dispose: (link, id) => {
-      if (link.users > 0) return;
-      if (links.get(id) === link) links.delete(id);
-      link.opened.then(host.release, () => undefined);
+    dispose: (pooled, id) => {
+      if (pooled.users > 0) return;
+      if (pool.get(id) === pooled) pool.delete(id);
+      pooled.opened.then(host.release, () => undefined);
     },
   });
 
-  function open(peer: DhtPeer): Link {
+  function open(peer: DhtPeer): PooledConnection {
     const slow = Promise.withResolvers<boolean>();
     async function dial(): Promise<Connection> {
       const timer = setTimeout(slow.resolve, slowMs, true);
       try {
         const signal = AbortSignal.timeout(timeoutMs);
-        link.connection = await host.dial(peer.id, peer.addresses, signal);
-        return link.connection;
+        pooled.connection = await host.dial(peer.id, peer.addresses, signal);
+        return pooled.connection;
       } catch (thrown) {
-        silent.set(keyOf(peer), true);
-        links.delete(peer.id);
+        backoff.set(keyOf(peer), true);
+        pool.delete(peer.id);
         throw thrown;
       } finally {
         clearTimeout(timer);
@@ -109,41 +109,45 @@ export function createDhtRequests(host: NetworkHost): DhtRequests {
       }
     }
     const opened = Promise.resolve().then(() => dials.run(dial));
-    const link: Link = { opened, isSlow: slow.promise, connection: null, users: 0 };
-    links.set(peer.id, link);
-    return link;
+    const pooled: PooledConnection = { opened, isSlow: slow.promise, connection: null, users: 0 };
+    pool.set(peer.id, pooled);
+    return pooled;
   }
 
-  async function ask(peer: DhtPeer, question: Question): Promise<DhtAnswer> {
-    const { signal, onSlow } = question;
+  async function ask(peer: DhtPeer, options: RequestOptions): Promise<DhtAnswer> {
+    const { signal, onSlow } = options;
     signal.throwIfAborted();
-    if (silent.has(keyOf(peer))) throw new Error('the peer was silent a moment ago');
-    const known = links.get(peer.id);
-    const link = known && (known.connection?.status ?? 'open') === 'open' ? known : open(peer);
-    link.users += 1;
+    if (backoff.has(keyOf(peer))) throw new Error('the peer was silent a moment ago');
+    const known = pool.get(peer.id);
+    const pooled = known && (known.connection?.status ?? 'open') === 'open' ? known : open(peer);
+    pooled.users += 1;
     idle.delete(peer.id);
     try {
-      if (link.connection === null && (await link.isSlow)) onSlow();
-      const connection = await link.opened;
-      const work = (own: AbortSignal): Promise<DhtAnswer> => exchange(connection, question, own);
+      if (pooled.connection === null && (await pooled.isSlow)) onSlow();
+      const connection = await pooled.opened;
+      const work = (own: AbortSignal): Promise<DhtAnswer> => roundTrip(connection, options, own);
       return await requests.run(() => withDeadline(timeoutMs, 'the peer', work), signal);
     } catch (thrown) {
-      if (!signal.aborted && link.connection !== null && asAgentError(thrown).code === 'timeout') {
-        silent.set(keyOf(peer), true);
-        host.release(link.connection);
+      if (
+        !signal.aborted &&
+        pooled.connection !== null &&
+        asAgentError(thrown).code === 'timeout'
+      ) {
+        backoff.set(keyOf(peer), true);
+        host.release(pooled.connection);
       }
       throw thrown;
     } finally {
-      link.users -= 1;
-      if (link.users === 0 && links.get(peer.id) === link) idle.set(peer.id, link);
+      pooled.users -= 1;
+      if (pooled.users === 0 && pool.get(peer.id) === pooled) idle.set(peer.id, pooled);
     }
   }
 
   return {
     ask,
-    forgive: (peers) => {
-      if (peers === undefined) silent.clear();
-      else for (const peer of peers) silent.delete(keyOf(peer));
+    clearBackoff: (peers) => {
+      if (peers === undefined) backoff.clear();
+      else for (const peer of peers) backoff.delete(keyOf(peer));
     },
   };
 }

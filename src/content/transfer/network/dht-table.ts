@@ -1,6 +1,6 @@
 /**
- * The peers of the DHT that have answered lately, from which walks begin. Without any, a walk
- * enters through the bootstrap peers, and through those that worked before the last start.
+ * The routing table: the DHT peers that answered recently, from which walks start. If none answers,
+ * a walk starts from the bootstrap peers and from the peers that were saved to disk.
  */
 import { join } from 'node:path';
 import type { Libp2p } from '@libp2p/interface';
@@ -20,9 +20,9 @@ import type { NetworkSettings } from './network-service.ts';
 const peersMax = 2048;
 const dialMsMax: Ms = 10_000;
 /** After the first peer has connected, the others get this long. */
-const othersMs: Ms = 500;
-const rememberedMax = 32;
-const rememberEveryMs: Ms = 600_000;
+const graceMs: Ms = 500;
+const savedMax = 32;
+const saveEveryMs: Ms = 600_000;
 
 const peersSchema = z.object({ bootstrap: z.array(z.string()), peers: z.array(z.string()) });
 
@@ -31,18 +31,18 @@ export interface DhtTable {
   add(peer: DhtPeer): void;
   remove(peer: DhtPeer): void;
   /** Returns the first peers that accept a connection. Throws `unavailable`. */
-  enter(): Promise<DhtPeer[]>;
-  /** Notes some of the peers for the next start. */
-  remember(): Promise<void>;
+  dialBootstrap(): Promise<DhtPeer[]>;
+  /** Saves some of the peers for the next start. */
+  save(): Promise<void>;
 }
 
 /** Peers that were found through other bootstrap peers may belong to another network. */
-function rememberedPeers(file: string, bootstrap: readonly string[]): string[] {
+function savedPeers(file: string, bootstrap: readonly string[]): string[] {
   try {
     const stored = readStoredJson(file, peersSchema);
     return stored?.bootstrap.join() === bootstrap.join() ? stored.peers : [];
   } catch {
-    return []; // the next `remember` replaces the file
+    return []; // the next `save` replaces the file
   }
 }
 
@@ -58,11 +58,11 @@ function dialFailureOf(thrown: unknown): string {
 export function createDhtTable(libp2p: Libp2p, { dir, bootstrap }: NetworkSettings): DhtTable {
   const file = join(dir, 'peers.json');
   const known = new LRUCache<string, DhtPeer>({ max: peersMax });
-  let entering: Promise<DhtPeer[]> | null = null;
-  let rememberedMs = -Infinity;
+  let bootstrapping: Promise<DhtPeer[]> | null = null;
+  let savedMs = -Infinity;
   let savedCount = 0;
 
-  async function enter(): Promise<DhtPeer[]> {
+  async function dialBootstrap(): Promise<DhtPeer[]> {
     const peers: DhtPeer[] = [];
     async function dial(address: string): Promise<void> {
       const signal = AbortSignal.timeout(dialMsMax);
@@ -73,20 +73,20 @@ export function createDhtTable(libp2p: Libp2p, { dir, bootstrap }: NetworkSettin
       // One that connects too late for this walk serves the next.
       known.set(peer.id, peer);
     }
-    const dials = [...new Set([...bootstrap, ...rememberedPeers(file, bootstrap)])].map(dial);
+    const dials = [...new Set([...bootstrap, ...savedPeers(file, bootstrap)])].map(dial);
     await Promise.any(dials).catch((cause: unknown) => {
       const text = `no bootstrap peer of the DHT answers: ${dialFailureOf(cause)}`;
       throw new AgentError('unavailable', text, { cause });
     });
-    await atMost(othersMs, Promise.allSettled(dials));
+    await atMost(graceMs, Promise.allSettled(dials));
     return peers;
   }
 
-  async function remember(): Promise<void> {
-    const count = Math.min(known.size, rememberedMax);
-    const isDue = performance.now() - rememberedMs > rememberEveryMs;
+  async function save(): Promise<void> {
+    const count = Math.min(known.size, savedMax);
+    const isDue = performance.now() - savedMs > saveEveryMs;
     if (count <= (isDue ? 0 : savedCount)) return;
-    rememberedMs = performance.now();
+    savedMs = performance.now();
     savedCount = count;
     const newest = [...known.values()].slice(0, count);
     const peers = newest.flatMap(({ id, addresses }) =>
@@ -103,12 +103,12 @@ export function createDhtTable(libp2p: Libp2p, { dir, bootstrap }: NetworkSettin
         .slice(0, closestCount),
     add: (peer) => void known.set(peer.id, peer),
     remove: ({ id }) => void known.delete(id),
-    enter: () => {
-      entering ??= enter().finally(() => {
-        entering = null;
+    dialBootstrap: () => {
+      bootstrapping ??= dialBootstrap().finally(() => {
+        bootstrapping = null;
       });
-      return entering;
+      return bootstrapping;
     },
-    remember,
+    save,
   };
 }

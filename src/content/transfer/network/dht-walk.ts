@@ -6,7 +6,7 @@
 import type { DhtAnswer, ListedPeer } from './dht-messages.ts';
 import { closestCount, distanceOf } from './dht-position.ts';
 
-/** A liar can name ever closer peers. */
+/** Bounds a walk in which a malicious peer lists ever closer peers. */
 const requestsMax = 200;
 
 export interface DhtPeer {
@@ -36,7 +36,7 @@ export interface DhtWalk {
   /** Lets the next run ask all peers again, with another request. */
   restart(): void;
   hasAnswer(): boolean;
-  /** The peers that another's lookup would ask, including those that are silent to this node. */
+  /** The peers that another node's walk would ask, even if they do not answer this node. */
   closest(): DhtPeer[];
 }
 
@@ -87,16 +87,16 @@ export function createDhtWalk(
   const hasAnswer = (): boolean =>
     [...candidates.values()].some(({ state }) => state === 'answered');
 
-  async function run(count: number, ask: Ask, isPatient: boolean): Promise<void> {
+  async function run(count: number, ask: Ask, waitsForSlow: boolean): Promise<void> {
     for (;;) {
       signal.throwIfAborted();
       const changed = Promise.withResolvers<void>();
       onChange = changed.resolve;
       const live = sorted().filter(({ state }) => state !== 'failed');
-      const prompt = live.filter(({ state }) => state !== 'slow').slice(0, count);
-      for (const one of prompt)
+      const responsive = live.filter(({ state }) => state !== 'slow').slice(0, count);
+      for (const one of responsive)
         if (one.state === 'new' && requests < requestsMax) void visit(one, ask);
-      const awaited = isPatient || !hasAnswer() ? live.slice(0, count) : prompt;
+      const awaited = waitsForSlow || !hasAnswer() ? live.slice(0, count) : responsive;
       if (!awaited.some(({ state }) => state === 'asked' || state === 'slow')) return;
       await changed.promise;
     }

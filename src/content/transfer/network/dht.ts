@@ -1,4 +1,4 @@
-/** Writes and reads the DHT's records. Decision 41 says why no library walks for it. */
+/** Writes and reads the DHT's records. Decision 41 says why no library does this. */
 
 import { peerIdFromString } from '@libp2p/peer-id';
 import { multiaddr } from '@multiformats/multiaddr';
@@ -26,12 +26,12 @@ const resolveMsMax: Ms = 30_000;
 const announceMsMax: Ms = 300_000;
 /** Far from the key, a walk asks only this many peers at a time. */
 const approachCount = 3;
-/** Once this share of the closest peers has a record, the slow ones are not waited for. */
-const promptShare = 3 / 4;
+/** Once this fraction of the closest peers has a record, the slow ones are not waited for. */
+const confirmedFractionEnough = 3 / 4;
 const addressesMax = 8;
-const walkLastsMs: Ms = 600_000;
+const recentWalkMs: Ms = 600_000;
 /** A lookup takes the newest of this many IPNS records, as in kubo. */
-const recordsEnough = 16;
+const ipnsQuorum = 16;
 
 export interface Dht extends Pick<NetworkFunctions, 'reach' | 'provide' | 'publish' | 'resolve'> {
   /** A provider may come several times, with different addresses. */
@@ -43,7 +43,7 @@ export interface Dht extends Pick<NetworkFunctions, 'reach' | 'provide' | 'publi
   findAddresses(id: string, signal: AbortSignal): Promise<readonly string[]>;
 }
 
-interface Announcement {
+interface RecordWrite {
   readonly write: DhtRequest;
   readonly read: DhtRequest;
   readonly isOurs: (answer: DhtAnswer) => boolean;
@@ -56,7 +56,7 @@ const routingKeyOf = (id: string): Uint8Array =>
 
 const isEqual = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
 
-function textsOf({ id, addresses }: ListedPeer): PeerAddresses {
+function parsePeer({ id, addresses }: ListedPeer): PeerAddresses {
   const texts = addresses.flatMap((bytes) => {
     try {
       return withoutPeerId(`${multiaddr(bytes)}`);
@@ -76,16 +76,16 @@ export function createDht(
   const requests = createDhtRequests(host);
   const ownId = host.libp2p.peerId.toMultihash().bytes;
   /** For the position of each recent announcement, the distance of its farthest peer. */
-  const walked = new LRUCache<number, number>({ max: 64, ttl: walkLastsMs });
+  const recentWalks = new LRUCache<number, number>({ max: 64, ttl: recentWalkMs });
 
   function peerOf(listed: ListedPeer): DhtPeer | null {
-    const { id, addresses: all } = textsOf(listed);
+    const { id, addresses: all } = parsePeer(listed);
     const addresses = all.filter(policy.isDialable).slice(0, addressesMax);
     if (addresses.length === 0 || isEqual(listed.id, ownId)) return null;
     return { id, addresses, position: positionOf(listed.id) };
   }
 
-  const asking =
+  const createAsk =
     (read: DhtRequest, signal: AbortSignal, write?: DhtRequest): Ask =>
     async (peer, onSlow) => {
       try {
@@ -98,8 +98,8 @@ export function createDht(
       }
     };
 
-  /** Runs the first part of a walk, and enters the DHT anew if no known peer answers. */
-  async function begin(
+  /** Runs the first part of a walk, and bootstraps again if no known peer answers. */
+  async function startWalk(
     key: Uint8Array,
     count: number,
     ask: Ask,
@@ -110,8 +110,8 @@ export function createDht(
     walk.add(table.closest(position));
     await walk.run(count, ask);
     if (walk.hasAnswer()) return walk;
-    walk.add(await table.enter());
-    requests.forgive();
+    walk.add(await table.dialBootstrap());
+    requests.clearBackoff();
     walk.restart();
     await walk.run(count, ask);
     if (walk.hasAnswer()) return walk;
@@ -119,7 +119,7 @@ export function createDht(
   }
 
   /** Walks until `isEnough`, or until the closest peers have answered. */
-  async function lookUp(
+  async function walkUntil(
     read: DhtRequest,
     isEnough: (answer: DhtAnswer) => boolean | Promise<boolean>,
     outer: AbortSignal,
@@ -127,64 +127,70 @@ export function createDht(
     const done = new AbortController();
     const signal = AbortSignal.any([outer, done.signal]);
     const ask: Ask = async (peer, onSlow) => {
-      const answer = await asking(read, signal)(peer, onSlow);
+      const answer = await createAsk(read, signal)(peer, onSlow);
       if (!signal.aborted && (await isEnough(answer))) done.abort();
       return answer;
     };
     try {
-      const walk = await begin(read.key, approachCount, ask, signal);
+      const walk = await startWalk(read.key, approachCount, ask, signal);
       await walk.finish(closestCount, ask);
     } catch (thrown) {
       if (!done.signal.aborted) throw thrown;
     } finally {
       done.abort();
-      await table.remember();
+      await table.save();
     }
   }
 
-  async function store({ write, read, isOurs }: Announcement, signal: AbortSignal): Promise<void> {
+  async function writeRecord(
+    { write, read, isOurs }: RecordWrite,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { key } = read;
     const position = positionOf(key);
-    const holders = new Set<string>();
+    const confirmed = new Set<string>();
     const ask: Ask = async (peer, onSlow) => {
       // A peer that refuses a record resets the stream, and is still among the closest.
-      const answer = await asking(
+      const answer = await createAsk(
         read,
         signal,
         write,
-      )(peer, onSlow).catch(() => asking(read, signal)(peer, onSlow));
-      if (isOurs(answer)) holders.add(peer.id);
+      )(peer, onSlow).catch(() => createAsk(read, signal)(peer, onSlow));
+      if (isOurs(answer)) confirmed.add(peer.id);
       return answer;
     };
     // The walk to a neighbouring key has left its peers in the table.
-    const isNear = [...walked.entries()].some(
+    const isNear = [...recentWalks.entries()].some(
       ([other, radius]) => distanceOf(position, other) <= radius,
     );
-    const approach = asking({ type: 'findNode', key }, signal);
+    const approach = createAsk({ type: 'findNode', key }, signal);
     const walk = await (isNear
-      ? begin(key, closestCount, ask, signal)
-      : begin(key, approachCount, approach, signal));
+      ? startWalk(key, closestCount, ask, signal)
+      : startWalk(key, approachCount, approach, signal));
     if (!isNear) walk.restart();
-    const held = (): number => walk.closest().filter(({ id }) => holders.has(id)).length;
+    const confirmedCount = (): number =>
+      walk.closest().filter(({ id }) => confirmed.has(id)).length;
     await walk.run(closestCount, ask);
-    if (held() < walk.closest().length * promptShare) await walk.finish(closestCount, ask);
+    if (confirmedCount() < walk.closest().length * confirmedFractionEnough)
+      await walk.finish(closestCount, ask);
     const closest = walk.closest();
-    if (held() <= closest.length / 2) {
-      requests.forgive(closest);
-      const text = `${held()} of the ${closest.length} closest peers of the DHT return the record`;
+    if (confirmedCount() <= closest.length / 2) {
+      requests.clearBackoff(closest);
+      const counts = `${confirmedCount()} of the ${closest.length}`;
+      const text = `${counts} closest peers of the DHT return the record`;
       throw new AgentError('unavailable', text);
     }
-    walked.set(position, distanceOf(position, closest.at(-1)?.position ?? position));
-    await table.remember();
+    recentWalks.set(position, distanceOf(position, closest.at(-1)?.position ?? position));
+    await table.save();
   }
 
-  const announce = (what: Announcement, cancelled: AbortSignal): Promise<void> =>
-    withDeadline(announceMsMax, 'the DHT', (signal) => store(what, signal), cancelled);
+  const announce = (what: RecordWrite, cancelled: AbortSignal): Promise<void> =>
+    withDeadline(announceMsMax, 'the DHT', (signal) => writeRecord(what, signal), cancelled);
 
   return {
     reach: () =>
       withDeadline(reachMsMax, 'the DHT', (signal) =>
-        lookUp({ type: 'findNode', key: ownId }, () => true, signal),
+        walkUntil({ type: 'findNode', key: ownId }, () => true, signal),
       ),
     provide(cid, address) {
       const key = CID.parse(cid).multihash.bytes;
@@ -217,10 +223,10 @@ export function createDht(
             () => records.push(value),
             () => undefined,
           );
-        return records.length >= recordsEnough;
+        return records.length >= ipnsQuorum;
       }
       const collect = (signal: AbortSignal): Promise<void> =>
-        lookUp({ type: 'getValue', key }, isEnough, signal);
+        walkUntil({ type: 'getValue', key }, isEnough, signal);
       await withDeadline(resolveMsMax, 'the DHT', collect).catch((thrown: unknown) => {
         if (records.length === 0) throw thrown;
       });
@@ -229,20 +235,20 @@ export function createDht(
       throw new AgentError('not-found', 'the DHT has no record');
     },
     findProviders: (cid, onFound, signal) => {
-      function take({ providers }: DhtAnswer): boolean {
-        for (const provider of providers) onFound(textsOf(provider));
+      function onAnswer({ providers }: DhtAnswer): boolean {
+        for (const provider of providers) onFound(parsePeer(provider));
         return false;
       }
-      return lookUp({ type: 'getProviders', key: cid.multihash.bytes }, take, signal);
+      return walkUntil({ type: 'getProviders', key: cid.multihash.bytes }, onAnswer, signal);
     },
     findAddresses: async (id, signal) => {
       const key = peerIdFromString(id).toMultihash().bytes;
       const found: DhtPeer[] = [];
-      function take({ closer }: DhtAnswer): boolean {
+      function onAnswer({ closer }: DhtAnswer): boolean {
         found.push(...closer.flatMap((one) => (isEqual(one.id, key) && peerOf(one)) || []));
         return found.length > 0;
       }
-      await lookUp({ type: 'findNode', key }, take, signal);
+      await walkUntil({ type: 'findNode', key }, onAnswer, signal);
       if (found[0] !== undefined) return found[0].addresses;
       throw new AgentError('unavailable', 'the DHT has no address of it that can be dialled');
     },

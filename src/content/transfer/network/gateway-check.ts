@@ -1,4 +1,4 @@
-/** Asks the gateway for a block as kubo would, by HTTPS and HTTP/2. Names what is missing. */
+/** Asks the gateway for a block as kubo would, by HTTPS and HTTP/2. Names the step that fails. */
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { isIP } from 'node:net';
@@ -42,20 +42,20 @@ export async function checkGateway(address: string, cid: CidText): Promise<void>
     ALPNProtocols: ['h2', 'http/1.1'],
     ...(isIP(host) === 0 && { servername: host }),
   }).on('error', () => null);
-  let missing = 'does not answer';
+  let problem = 'does not answer';
   try {
     await once(socket, 'connect', { signal });
-    missing = 'has no valid HTTPS';
+    problem = 'has no valid HTTPS';
     await once(socket, 'secureConnect', { signal });
-    missing = 'does not speak HTTP/2';
+    problem = 'does not speak HTTP/2';
     if (socket.alpnProtocol !== 'h2') throw new Error('it offers only HTTP/1.1');
-    missing = 'does not serve the content';
+    problem = 'does not serve the content';
     const block = await blockFrom(socket, url, cid, signal);
     if (!(await matchesKey(blockKey(parseCid(cid, 'cid')), block)))
       throw new Error('it sends other bytes');
   } catch (cause) {
     const why = signal.aborted ? 'no answer in time' : systemCode(cause) || errorText(cause);
-    throw new AgentError('unavailable', `${url.origin} ${missing} (${why})`, { cause });
+    throw new AgentError('unavailable', `${url.origin} ${problem} (${why})`, { cause });
   } finally {
     socket.destroy();
   }

@@ -17,22 +17,22 @@ const connectionsMax = 400;
 
 export interface NetworkHost {
   readonly libp2p: Libp2p;
-  /** Returns an open connection to the peer, if there is one. */
+  /** Reuses an open connection to the peer, if there is one. */
   dial(id: string, addresses: readonly string[], signal: AbortSignal): Promise<Connection>;
-  /** A provider may also serve the DHT, which must not end its connection. */
-  keep(connection: Connection): void;
+  /** Makes `release` leave a provider's connection open, since the DHT may use it too. */
+  protect(connection: Connection): void;
   release(connection: Connection): void;
 }
 
 /**
- * libp2p rewrites the peer's record for each stream, to note its protocol, and ignores the result.
- * Here a stream often carries only one message, and nothing reads that note.
+ * libp2p rewrites the peer's record for each stream, to add its protocol, and ignores the result.
+ * Here a stream often carries only one message, and nothing reads the protocols.
  */
-function skipProtocolNotes({ peerStore }: Libp2p): void {
+function skipProtocolUpdates({ peerStore }: Libp2p): void {
   const merge = peerStore.merge.bind(peerStore);
   peerStore.merge = async (id, data, options) => {
-    const isNote = Object.keys(data).length === 1 && data.protocols !== undefined;
-    return isNote ? (undefined as never) : merge(id, data, options);
+    const isProtocolUpdate = Object.keys(data).length === 1 && data.protocols !== undefined;
+    return isProtocolUpdate ? (undefined as never) : merge(id, data, options);
   };
 }
 
@@ -50,8 +50,8 @@ export async function startNetworkHost(dir: string, policy: AddressPolicy): Prom
     connectionGater: { denyDialMultiaddr: (address) => !policy.isDialable(`${address}`) },
     services: { identify: identify({ runOnConnectionOpen: false }), ping: ping() },
   });
-  skipProtocolNotes(libp2p);
-  const kept = new WeakSet<Connection>();
+  skipProtocolUpdates(libp2p);
+  const protectedConnections = new WeakSet<Connection>();
   // Every dial is given its addresses, so a peer's record would only take memory.
   libp2p.addEventListener('peer:disconnect', ({ detail }) => {
     libp2p.peerStore.delete(detail).catch(() => undefined);
@@ -65,9 +65,9 @@ export async function startNetworkHost(dir: string, policy: AddressPolicy): Prom
         addresses.map((one) => multiaddr(`${one}/p2p/${id}`)),
         { signal },
       ),
-    keep: (connection) => void kept.add(connection),
+    protect: (connection) => void protectedConnections.add(connection),
     release: (connection) => {
-      if (!kept.has(connection))
+      if (!protectedConnections.has(connection))
         connection.close().catch((error: Error) => connection.abort(error));
     },
   };

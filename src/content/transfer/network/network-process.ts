@@ -36,15 +36,15 @@ const sessions = new LRUCache<number, ProviderSession>({
 /** A process that only announces does not speak Bitswap. */
 let starting: Promise<Providers> | undefined;
 
-const findingSources =
+const finderOf =
   (find: FindProviders, providers: Providers): Finder =>
   (cid, onFound, signal) => {
-    function take({ id, addresses }: PeerAddresses): boolean {
-      const sources = providers.ofPeer(id, addresses);
+    function onPeer({ id, addresses }: PeerAddresses): boolean {
+      const sources = providers.forPeer(id, addresses);
       sources.forEach(onFound);
-      return sources.some(({ refusal }) => refusal === undefined);
+      return sources.some(({ undialableReason }) => undialableReason === undefined);
     }
-    return find(cid, take, signal);
+    return find(cid, onPeer, signal);
   };
 
 function sessionOf({ id, root, origins }: Attempt, providers: Providers): ProviderSession {
@@ -52,8 +52,8 @@ function sessionOf({ id, root, origins }: Attempt, providers: Providers): Provid
     sessions.get(id) ??
     createProviderSession({
       root: parseCid(root, 'root'),
-      origins: providers.ofOrigins(origins),
-      finders: finders.map((find) => findingSources(find, providers)),
+      origins: providers.forOrigins(origins),
+      finders: finders.map((find) => finderOf(find, providers)),
       advice: routers.length === 0 ? routersAdvice : undefined,
     });
   sessions.set(id, session);
@@ -63,10 +63,10 @@ function sessionOf({ id, root, origins }: Attempt, providers: Providers): Provid
 const functions: NetworkFunctions & ThisType<CallContext> = {
   ...records,
   checkGateway,
-  async block(attempt, cid, above = []) {
+  async block(attempt, cid, ancestors = []) {
     starting ??= createProviders(host, { findAddresses }, policy);
     const session = sessionOf(attempt, await starting);
-    const parents = above.map((one) => parseCid(one, 'parent'));
+    const parents = ancestors.map((one) => parseCid(one, 'parent'));
     const delivery = await session(parseCid(cid, 'cid'), this.signal, parents);
     sweepAfter(copiesOfBlock * delivery.bytes.length);
     return delivery;

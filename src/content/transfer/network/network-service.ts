@@ -7,7 +7,7 @@ import { workerFile } from '../../../base/worker-file.ts';
 import { type ChildService, createChildService } from '../../../system/child-service.ts';
 
 export interface NetworkSettings {
-  /** For the process's key and the peers that it remembers. No other process may use it. */
+  /** For the process's key and the peers that it saves. No other process may use it. */
   readonly dir: string;
   readonly bootstrap: readonly string[];
   readonly routers?: readonly string[];
@@ -22,7 +22,7 @@ export interface Attempt {
   readonly origins: readonly string[];
 }
 
-/** Each of these throws the reason why it has not succeeded. */
+/** Each function rejects with the reason for its failure. */
 export interface NetworkFunctions {
   /** Resolves once a peer of the DHT has answered. */
   reach(): Promise<void>;
@@ -34,11 +34,11 @@ export interface NetworkFunctions {
   resolve(id: string): Promise<Uint8Array>;
   /** Resolves if the gateway serves the block as kubo needs it, by HTTPS and HTTP/2. */
   checkGateway(url: string, cid: CidText): Promise<void>;
-  /** `above`: the nearest parents of the block, whose providers may have it too. */
+  /** The providers of the block's nearest `ancestors` are tried too. */
   block(
     attempt: Attempt,
     cid: CidText,
-    above?: readonly CidText[],
+    ancestors?: readonly CidText[],
   ): Promise<{ bytes: Uint8Array; provider: string }>;
 }
 

@@ -18,7 +18,7 @@ const reasonsShown = 3;
 const reasonCharactersMax = 200;
 
 const sessionTiming = {
-  /** A provider that owes blocks must send one, or `progressBytes`, within this time. */
+  /** A provider with open requests must send one, or `progressBytes`, within this time. */
   stallMs: 20_000 as Ms,
   /** A request of this age gets no more time for the delivery of other blocks. */
   wantMs: 60_000 as Ms,
@@ -32,17 +32,17 @@ const sessionTiming = {
 export interface ProviderSource extends BlockSource {
   /** Tells a peer's sets of addresses apart, so that a bad one hides no other. @default the name */
   readonly key?: string;
-  /** Why it is never asked. */
-  readonly refusal?: string;
-  /** What it has said, if it has neither delivered nor failed. */
-  readonly whyLate?: () => string | null;
+  /** Set if none of its addresses may be dialled. */
+  readonly undialableReason?: string;
+  /** Why a request is still pending, such as a rate limit. */
+  readonly delayReason?: () => string | null;
   /** `onBytes` counts the bytes of blocks that are still arriving. */
   get(cid: CID, signal: AbortSignal, onBytes?: (count: number) => void): Promise<Uint8Array | null>;
 }
 
 const keyOf = ({ name, key = name }: ProviderSource): string => key;
 
-/** By their keys. */
+/** The providers that were asked for a block, by key. */
 type Asked = Map<string, ProviderSource>;
 
 export type Finder = (
@@ -66,13 +66,13 @@ export interface Delivery {
 }
 
 /**
- * `above`: some of the block's parents. An error says what the providers answered. It is
+ * `ancestors` may be incomplete. An error says what the providers answered. It is
  * `not-found` while one of them can be asked for other blocks, and else `unavailable`.
  */
 export type ProviderSession = (
   cid: CID,
   signal: AbortSignal,
-  above?: readonly CID[],
+  ancestors?: readonly CID[],
 ) => Promise<Delivery>;
 
 interface Provider {
@@ -101,17 +101,17 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
   const slow = new Map<string, Provider>();
   /** The provider's name and the reason, for each key. */
   const dropped = new Map<string, string>();
-  const oneSearch = createSemaphore(1);
+  const searchLock = createSemaphore(1);
   /** A DAG with a missing block can't be completed, so no further search is worth its time. */
   let failure: AgentError | null = null;
 
   async function ask(provider: Provider, cid: CID, signal: AbortSignal): Promise<Delivery | null> {
     const { source, waiting, onBytes } = provider;
-    const begunMs = performance.now();
+    const startMs = performance.now();
     let isTooOld = false;
     function get(own: AbortSignal, onProgress: () => void): Promise<Uint8Array | null> {
       function extend(): void {
-        isTooOld = performance.now() - begunMs > provider.wantMs;
+        isTooOld = performance.now() - startMs > provider.wantMs;
         if (!isTooOld) onProgress();
       }
       waiting.add(extend);
@@ -135,12 +135,12 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     }
   }
 
-  function failureOf(cid: CID, asked: Asked, ofFinders: readonly string[]): AgentError {
+  function failureOf(cid: CID, asked: Asked, finderErrors: readonly string[]): AgentError {
     const lacking = [...asked].filter(([key]) => !dropped.has(key));
     const reasons = [
       ...dropped.values(),
-      ...lacking.map(([, { name, whyLate }]) => {
-        const why = whyLate?.();
+      ...lacking.map(([, { name, delayReason }]) => {
+        const why = delayReason?.();
         return why ? `${name}: ${why}` : `${name} did not deliver ${cid}`;
       }),
     ];
@@ -149,7 +149,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       ...reasons.slice(0, reasonsShown).map((text) => text.slice(0, reasonCharactersMax)),
       ...(more > 0 ? [`${more} more providers failed`] : []),
       ...(reasons.length === 0 ? ['no provider was found'] : []),
-      ...ofFinders.map((text) => text.slice(0, reasonCharactersMax)),
+      ...finderErrors.map((text) => text.slice(0, reasonCharactersMax)),
       ...(deps.advice === undefined ? [] : [deps.advice]),
     ];
     return new AgentError(serving.size > 0 ? 'not-found' : 'unavailable', parts.join('; '));
@@ -158,24 +158,24 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
   /** Returns null if it finds nobody, but a slow provider is left. */
   async function search(
     cid: CID,
-    above: readonly CID[],
+    ancestors: readonly CID[],
     asked: Asked,
     outer: AbortSignal,
   ): Promise<Delivery | null> {
-    const over = new AbortController();
-    const signal = AbortSignal.any([outer, over.signal]);
+    const done = new AbortController();
+    const signal = AbortSignal.any([outer, done.signal]);
     const found = Promise.withResolvers<Delivery>();
     const slots = createSemaphore(probesAtOnce);
     const probes: Promise<unknown>[] = [];
     const lacking: Provider[] = [];
-    const ofFinders = new Set<string>();
-    const note = (thrown: unknown): undefined => void ofFinders.add(errorText(thrown));
+    const finderErrors = new Set<string>();
+    const recordError = (thrown: unknown): undefined => void finderErrors.add(errorText(thrown));
 
     function probe(source: ProviderSource): void {
-      const { name, refusal } = source;
+      const { name, undialableReason } = source;
       const key = keyOf(source);
-      if (refusal !== undefined) {
-        if (dropped.size < providersMax) dropped.set(key, `${name}: ${refusal}`);
+      if (undialableReason !== undefined) {
+        if (dropped.size < providersMax) dropped.set(key, `${name}: ${undialableReason}`);
         return;
       }
       if (asked.has(key) || dropped.has(key) || slow.has(key) || asked.size >= providersMax) return;
@@ -201,20 +201,22 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       deps.origins.forEach(probe);
       const finding: Promise<void>[] = [];
       // Many providers announce only their roots, which may be a file or a folder of this DAG.
-      const keys = new Map([deps.root, cid, ...above].map((one) => [`${one.toV1()}`, one]));
+      const keys = new Map([deps.root, cid, ...ancestors].map((one) => [`${one.toV1()}`, one]));
       const ended = (): Promise<unknown> => Promise.all(finding).then(() => Promise.all(probes));
       for (const key of keys.values()) {
         await atMost(timing.headStartMs, ended());
         if (signal.aborted || (await Promise.race([found.promise, null])) !== null) return;
-        finding.push(...deps.finders.map((find) => find(key, probe, signal).catch(note)));
+        finding.push(...deps.finders.map((find) => find(key, probe, signal).catch(recordError)));
       }
       await ended();
     }
 
     const first = (): Promise<Delivery | undefined> => Promise.race([found.promise, probeAll()]);
-    const delivery = await withDeadline(timing.searchMs, 'the search', first, outer).catch(note);
-    const why = [...ofFinders];
-    over.abort();
+    const delivery = await withDeadline(timing.searchMs, 'the search', first, outer).catch(
+      recordError,
+    );
+    const why = [...finderErrors];
+    done.abort();
     outer.throwIfAborted();
     if (delivery) return delivery;
     if (slow.size > 0) return null;
@@ -233,7 +235,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     return null;
   }
 
-  return async (cid, signal, above = []) => {
+  return async (cid, signal, ancestors = []) => {
     const asked: Asked = new Map();
     const next = (): Provider | undefined =>
       [...serving].find(({ source }) => !asked.has(keyOf(source)));
@@ -241,12 +243,12 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       if (next() !== undefined) return null;
       if (failure !== null)
         throw serving.size > 0 ? failure : new AgentError('unavailable', failure.message);
-      return (await search(cid, above, asked, signal)) ?? fallBack();
+      return (await search(cid, ancestors, asked, signal)) ?? fallBack();
     }
     for (;;) {
       const provider = next();
       const delivery = await (provider === undefined
-        ? oneSearch.run(searchUnlessFound, signal)
+        ? searchLock.run(searchUnlessFound, signal)
         : ask(provider, cid, signal));
       if (delivery !== null) return delivery;
       if (provider !== undefined && !slow.has(keyOf(provider.source)))

@@ -5,22 +5,22 @@ import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import { askGateway } from '../sources/gateway-request.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
 import { pauseTextOf } from '../sources/rate-limit.ts';
-import { type AddressPolicy, refusalOf, withoutPeerId } from './addresses.ts';
+import { type AddressPolicy, undialableReasonOf, withoutPeerId } from './addresses.ts';
 import { startBitswapClient } from './bitswap-client.ts';
 import type { Dht } from './dht.ts';
 import type { NetworkHost } from './network-host.ts';
 import { type ProviderSource, progressBytes } from './provider-session.ts';
 
-const connectionsPerOrigin = 8;
+const connectionsPerServer = 8;
 const addressesMax = 32;
-/** Each origin takes a place in a search. */
-const originsPerPeerMax = 2;
+/** Each URL counts towards a search's limit of providers. */
+const urlsPerPeerMax = 2;
 
 export interface Providers {
   /** The sources behind one peer's addresses. Without addresses, the DHT is asked for them. */
-  ofPeer(id: string | null, addresses: readonly string[]): ProviderSource[];
+  forPeer(id: string | null, addresses: readonly string[]): ProviderSource[];
   /** The same for multiaddrs of any peers. */
-  ofOrigins(origins: readonly string[]): ProviderSource[];
+  forOrigins(origins: readonly string[]): ProviderSource[];
 }
 
 export async function createProviders(
@@ -30,14 +30,14 @@ export async function createProviders(
 ): Promise<Providers> {
   const askPeer = await startBitswapClient(host.libp2p);
   // A proxy would resolve the names, and so evade the check of their addresses.
-  const how = { direct: true, lookup: policy.lookup, connections: connectionsPerOrigin };
-  const http = createHttpClient(how);
+  const options = { direct: true, lookup: policy.lookup, connections: connectionsPerServer };
+  const http = createHttpClient(options);
 
-  const byHttp = (origin: string): ProviderSource => ({
-    name: origin,
-    whyLate: () => pauseTextOf(origin),
+  const byHttp = (baseUrl: string): ProviderSource => ({
+    name: baseUrl,
+    delayReason: () => pauseTextOf(baseUrl),
     get: async (cid, signal, onBytes) => {
-      const url = new URL(`${origin}/ipfs/${cid}?format=raw`);
+      const url = new URL(`${baseUrl}/ipfs/${cid}?format=raw`);
       // A pause that the provider has asked for is no stall.
       const onWait = (): void => onBytes?.(progressBytes);
       const bytes = await askGateway(http, url, { ...rawBlock, signal, onBytes, onWait });
@@ -52,30 +52,31 @@ export async function createProviders(
     const get: ProviderSource['get'] = async (cid, signal, onBytes) => {
       if (found.length === 0) found = await dht.findAddresses(id, signal);
       if (connection?.status !== 'open') connection = await host.dial(id, found, signal);
-      host.keep(connection);
+      host.protect(connection);
       return askPeer(connection, cid, signal, onBytes);
     };
     return { name: id, key: `${id} ${addresses.toSorted()}`, get };
   }
 
-  function ofPeer(id: string | null, given: readonly string[]): ProviderSource[] {
+  function forPeer(id: string | null, given: readonly string[]): ProviderSource[] {
     const addresses = given.map(withoutPeerId).filter(Boolean);
-    const origins = [...new Set(addresses.flatMap((one) => policy.originOf(one) ?? []))];
+    const urls = [...new Set(addresses.flatMap((one) => policy.httpUrlOf(one) ?? []))];
     // libp2p resolves a dnsaddr, and checks the addresses that it stands for.
     const dialable = addresses.filter((one) => policy.isDialable(one) || /^\/dnsaddr\//.test(one));
-    const sources = origins.slice(0, id === null ? addressesMax : originsPerPeerMax).map(byHttp);
+    const sources = urls.slice(0, id === null ? addressesMax : urlsPerPeerMax).map(byHttp);
     if (id !== null && (dialable.length > 0 || addresses.length === 0))
       sources.push(byBitswap(id, dialable.slice(0, addressesMax)));
     if (sources.length > 0) return sources;
-    const refusal = dialable.length > 0 ? 'its address lacks /p2p/ID' : refusalOf(addresses);
-    return [{ name: id ?? addresses.join(', '), refusal, get: async () => null }];
+    const undialableReason =
+      dialable.length > 0 ? 'its address lacks /p2p/ID' : undialableReasonOf(addresses);
+    return [{ name: id ?? addresses.join(', '), undialableReason, get: async () => null }];
   }
 
   return {
-    ofPeer,
-    ofOrigins: (origins) =>
+    forPeer,
+    forOrigins: (origins) =>
       [...Map.groupBy(origins, (one) => /\/p2p\/(\w+)$/.exec(one)?.[1] ?? null)].flatMap(
-        ([id, addresses]) => ofPeer(id, addresses),
+        ([id, addresses]) => forPeer(id, addresses),
       ),
   };
 }

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import {
   createAddressPolicy,
-  refusalOf,
+  undialableReasonOf,
 } from '../../../../../src/content/transfer/network/addresses.ts';
 
 const policy = createAddressPolicy(false);
@@ -23,10 +23,10 @@ test.each([
 ])('%s is dialled only if private addresses are allowed', (host) => {
   const open = createAddressPolicy(true);
   expect(policy.isDialable(`${host}/tcp/4001`)).toBe(false);
-  expect(policy.originOf(`${host}/tcp/443/https`)).toBeNull();
+  expect(policy.httpUrlOf(`${host}/tcp/443/https`)).toBeNull();
   expect(policy.isDialable(`${host}/tcp/443/wss`)).toBe(false);
   expect(open.isDialable(`${host}/tcp/4001`)).toBe(true);
-  expect(open.originOf(`${host}/tcp/443/https`)).toMatch(/^https:/);
+  expect(open.httpUrlOf(`${host}/tcp/443/https`)).toMatch(/^https:/);
 });
 
 test.each([
@@ -44,13 +44,13 @@ test.each([
   ['/dns4/2130706433/tcp/80/ws', false, null],
   ['/unix/%2Frun%2Fsome.sock', false, null],
 ])('%s', (address, isDialable, origin) => {
-  expect([policy.isDialable(address), policy.originOf(address)]).toEqual([isDialable, origin]);
+  expect([policy.isDialable(address), policy.httpUrlOf(address)]).toEqual([isDialable, origin]);
 });
 
 test('a refusal names the transports, and the setting only where it helps', () => {
   const quic = '/ip4/1.2.3.4/udp/4001/quic-v1';
-  expect(refusalOf([quic, `${quic}/p2p/QmRelay/p2p-circuit`])).toBe(
+  expect(undialableReasonOf([quic, `${quic}/p2p/QmRelay/p2p-circuit`])).toBe(
     'it has only quic and a relay; this node dials TCP, WebSockets and HTTP',
   );
-  expect(refusalOf([quic, '/ip4/10.1.2.3/tcp/4001'])).toContain('allowPrivateAddresses');
+  expect(undialableReasonOf([quic, '/ip4/10.1.2.3/tcp/4001'])).toContain('allowPrivateAddresses');
 });

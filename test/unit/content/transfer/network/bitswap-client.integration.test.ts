@@ -77,17 +77,21 @@ test('a peer that sends wrong blocks without end is cut off', async () => {
   expect(await asking).toContain('sends what nobody has asked for');
 });
 
-test('a peer gets two origins, and a key for each set of its addresses', async () => {
-  const { ofPeer } = await createProviders(
+test('a peer gets two URLs, and a key for each set of its addresses', async () => {
+  const { forPeer } = await createProviders(
     { libp2p: setUp().libp2p } as never,
     {} as never,
     createAddressPolicy(true),
   );
   const [first = '', ...others] = [1, 2, 3].map((port) => `/ip4/127.0.0.1/tcp/${port}`);
   const origins = [first, first, ...others].map((one) => `${one}/http`);
-  expect(ofPeer('peer', origins).map(({ name }) => name.at(-1))).toEqual(['1', '2']);
+  expect(forPeer('peer', origins).map(({ name }) => name.at(-1))).toEqual(['1', '2']);
   const sets = [[first], others, ['/ip4/127.0.0.1/udp/1/quic-v1']];
-  const sources = sets.flatMap((addresses) => ofPeer('peer', addresses));
+  const sources = sets.flatMap((addresses) => forPeer('peer', addresses));
   expect(new Set(sources.map(({ name, key }) => key ?? name)).size).toBe(3);
-  expect(sources.map(({ refusal }) => refusal !== undefined)).toEqual([false, false, true]);
+  expect(sources.map(({ undialableReason }) => undialableReason !== undefined)).toEqual([
+    false,
+    false,
+    true,
+  ]);
 });

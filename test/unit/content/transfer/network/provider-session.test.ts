@@ -25,7 +25,7 @@ function setUp(timing = {}) {
   function open(
     origins: ProviderSource[],
     inDht: Record<string, Iterable<ProviderSource>>,
-    above: string[] = [],
+    ancestors: string[] = [],
   ) {
     async function find(cid: CID, onFound: (source: ProviderSource) => void) {
       asked.push(`DHT ${wordOf(cid)}`);
@@ -34,7 +34,8 @@ function setUp(timing = {}) {
     const ms = 60_000;
     const long = { stallMs: ms, wantMs: ms, probeMs: ms, headStartMs: ms, searchMs: ms, ...timing };
     const session = createProviderSession({ root: cidOf('root'), origins, finders: [find] }, long);
-    return async (word: string) => (await session(cidOf(word), signal, above.map(cidOf))).provider;
+    return async (word: string) =>
+      (await session(cidOf(word), signal, ancestors.map(cidOf))).provider;
   }
   return { asked, provider, open };
 }
@@ -90,7 +91,7 @@ test('a search ends in time, however long its providers take', async () => {
 
 test('a provider that asks to wait beyond the search is not said to lack the block', async () => {
   const { provider, open } = setUp({ searchMs: 20 });
-  const limited = { ...provider('limited', [], () => never), whyLate: () => 'HTTP 429' };
+  const limited = { ...provider('limited', [], () => never), delayReason: () => 'HTTP 429' };
   await expect(open([limited], {})('root')).rejects.toThrow(/^limited: HTTP 429/);
 });
 
@@ -106,7 +107,7 @@ test('silent providers and refused ones leave room for a good one', async () => 
   const many = (count: number, make: (name: string) => ProviderSource): ProviderSource[] =>
     Array.from({ length: count }, (_, at) => make(`${at} of ${count}`));
   const root = [
-    ...many(100, (name) => ({ ...provider(name, []), refusal: 'no address' })),
+    ...many(100, (name) => ({ ...provider(name, []), undialableReason: 'no address' })),
     ...many(16, (name) => provider(name, [], () => never)),
     provider('good', ['root']),
   ];

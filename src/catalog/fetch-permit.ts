@@ -39,7 +39,7 @@ function originsOf(db: DatabaseSync, cid: CidText): string[] {
 }
 
 /** The holders of a pin that may be looked up, and the origins of its requests; otherwise null. */
-export const pinsNetworkTerms = defineQuery(
+export const pinsFetchPermit = defineQuery(
   z.object({ cid: z.string() }),
   (db, { cid }): { peers: readonly PeerId[]; origins: string[] } | null => {
     const [holds] = holdsGet(db, { cids: [cid] });

@@ -1,6 +1,6 @@
 /** Which pins may be looked up on the IPFS network. */
 import { expect, test } from 'vitest';
-import { pinsNetworkTerms } from '../../../src/catalog/network-terms.ts';
+import { pinsFetchPermit } from '../../../src/catalog/fetch-permit.ts';
 import { sizePut, sizesUnused } from '../../../src/catalog/pin-sizes.ts';
 import { useNodes } from '../names/cluster.ts';
 
@@ -9,7 +9,7 @@ const nodeOf = useNodes();
 function setUp() {
   const node = nodeOf();
   const cidOf = async (text: string) => (await node.store({ a: text })).root;
-  const originsOf = (cid: string) => pinsNetworkTerms(node.bench.db, { cid })?.origins ?? null;
+  const originsOf = (cid: string) => pinsFetchPermit(node.bench.db, { cid })?.origins ?? null;
   return { ...node, cidOf, originsOf };
 }
 
