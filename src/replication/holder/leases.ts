@@ -200,9 +200,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   /** Reads the catalog and the store. Leaves out the leases that have changed meanwhile. */
-  function* read(
-    page: readonly Entry[],
-  ): Procedure<{
+  function* read(page: readonly Entry[]): Procedure<{
     seen: Observation[];
     lastStates: Map<Observation, Lag>;
     postponed: Set<Observation>;
