@@ -3,10 +3,10 @@ import { orderKeyOf } from '../../content/formats/objects/key-order.ts';
 import type { ListedObject } from '../../content/formats/objects/stored-object.ts';
 import { S3Error } from '../error.ts';
 import type { OpenUpload } from '../uploads.ts';
-import { type Call, dateOf, type Handler, owner, quoted, xmlAnswer } from './call.ts';
+import { type Call, dateOf, type Handler, owner, xmlAnswer } from './call.ts';
 import { numberIn } from './request.ts';
 import { escapedPath } from './signature.ts';
-import type { XmlFields } from './xml-writer.ts';
+import { contentOf, escaped, Markup, type XmlFields } from './xml-writer.ts';
 
 const listedMax = 1000;
 
@@ -27,6 +27,21 @@ function listParametersOf(call: Call, limitField: string) {
   return { prefix, delimiter, asked, limit: Math.min(listedMax, asked), shown, head };
 }
 
+/** A template takes half the time of `XmlFields`, and a page holds up the heartbeats meanwhile. */
+function itemsOf(
+  objects: readonly ListedObject[],
+  shown: (key: string) => string,
+  more: XmlFields,
+): Markup[] {
+  const end = `</Size><StorageClass>STANDARD</StorageClass>${contentOf(more)}`;
+  return objects.map((object) => {
+    const key = `<Key>${escaped(shown(object.key))}</Key>`;
+    const time = `<LastModified>${dateOf(object).toISOString()}</LastModified>`;
+    const etag = `<ETag>&quot;${escaped(object.etag)}&quot;</ETag>`;
+    return new Markup(`${key}${time}${etag}<Size>${object.bytes}${end}`);
+  });
+}
+
 async function pageOf(call: Call, after: string) {
   const { prefix, delimiter, asked, limit, shown, head } = listParametersOf(call, 'max-keys');
   const query = { prefix, delimiter, after, limit };
@@ -35,19 +50,11 @@ async function pageOf(call: Call, after: string) {
     call.bucket,
     query,
   );
-  const itemOf = (object: ListedObject, more: XmlFields): XmlFields => ({
-    Key: shown(object.key),
-    LastModified: dateOf(object).toISOString(),
-    ETag: quoted(object.etag),
-    Size: object.bytes,
-    StorageClass: 'STANDARD',
-    ...more,
-  });
   return {
     shown,
     next,
     count: objects.length + prefixes.length,
-    items: (more: XmlFields) => objects.map((object) => itemOf(object, more)),
+    items: (more: XmlFields) => itemsOf(objects, shown, more),
     head: { Name: call.bucket, ...head, MaxKeys: asked, IsTruncated: next !== null },
     prefixes: prefixes.map((one) => ({ Prefix: shown(one) })),
   };

@@ -1,6 +1,15 @@
 /** Writes the XML of S3's answers. Every value is escaped, so a key stays text. */
 
-type XmlValue = string | number | boolean | XmlFields;
+/** Elements that are already written. Each text in them must be the result of `escaped`. */
+export class Markup {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+type XmlValue = string | number | boolean | Markup | XmlFields;
 
 /** An array repeats its element. null and undefined leave it out. A name may have attributes. */
 export interface XmlFields {
@@ -15,15 +24,18 @@ const entities: Readonly<Record<string, string>> = {
   '"': '&quot;',
 };
 
-/** XML 1.0 has no control characters. Like AWS, this writes references, and has `encoding-type`. */
-const escaped = (text: string): string =>
-  text.replace(
-    /[&<>"\p{Cc}\ufffe\uffff]/gu,
-    (one) => entities[one] ?? `&#x${one.charCodeAt(0).toString(16)};`,
-  );
+const special = /[&<>"\p{Cc}\ufffe\uffff]/gu;
+const plain = /^[\w ./-]*$/;
 
-function contentOf(value: XmlValue): string {
+/** XML 1.0 has no control characters. Like AWS, this writes references, and has `encoding-type`. */
+export function escaped(text: string): string {
+  if (plain.test(text)) return text;
+  return text.replace(special, (one) => entities[one] ?? `&#x${one.charCodeAt(0).toString(16)};`);
+}
+
+export function contentOf(value: XmlValue): string {
   if (typeof value !== 'object') return typeof value === 'string' ? escaped(value) : `${value}`;
+  if (value instanceof Markup) return value.text;
   let text = '';
   for (const name in value) {
     const given = value[name];
