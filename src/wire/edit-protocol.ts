@@ -90,7 +90,7 @@ export const standInsWantedSchema = z.looseObject({
   /** The nodes on which the edit can't rely. */
   lacking: peers,
   /** The name's rule. The pin of its state may be shared, and have another. */
-  on: z.array(z.string()).readonly(),
+  on: z.array(z.string()),
 });
 export type StandInsWanted = z.infer<typeof standInsWantedSchema>;
 

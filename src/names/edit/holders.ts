@@ -35,7 +35,7 @@ function byAllocation(context: EditContext, input: PlacementInput, pin: PinRecor
     const to = context.leader();
     if (to === null) return [];
     const lacking = [...failed, ...[...peers, ...drained].filter((peer) => !isUsable(peer))];
-    const request = { name, needed, lacking, on: policy.on };
+    const request = { name, needed, lacking, on: [...policy.on] };
     const timeoutMs = standInsTimeoutMs;
     const answer = yield* context.runtime.call('standIns', { to, request, timeoutMs });
     return answer.peers.filter(isUsable);
