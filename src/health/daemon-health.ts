@@ -68,7 +68,10 @@ const serious = [
 const lastingMs: Ms = 30_000;
 /** By default, a follower hears a peer every 15 s, and misses it only after 30 s. */
 const externalAloneMs: Ms = 18_000;
-const aloneRemedy = 'check that one runs, the swarm port and the secret';
+const remedies = new Map([
+  ['leader-disconnected', 'check that one runs, the swarm port and the secret'],
+  ['pins-failed', '`ipfs-cluster-ctl recover --local` on that machine retries at once'],
+]);
 
 const isHalted = ({ finding }: DaemonView): boolean =>
   finding?.problems.some(({ code }) => code === chainProblem('halted')) ?? false;
@@ -94,9 +97,10 @@ function findingsAfter(forMs: Ms, problem: Problem, view: DaemonView): Finding[]
   const isAlone = code === 'leader-disconnected';
   const afterMs = isAlone && view.mode === 'external' ? externalAloneMs : lastingMs;
   if (forMs < afterMs || !serious.includes(code) || waits) return [findingOf(problem)];
+  const remedy = remedies.get(code);
   return [
     findingOf(problem),
-    { code: 'daemon-problem-lasts', detail: isAlone ? `${detail}; ${aloneRemedy}` : detail },
+    { code: 'daemon-problem-lasts', detail: remedy ? `${detail}; ${remedy}` : detail },
   ];
 }
 

@@ -140,3 +140,11 @@ test('a hung daemon is reported as such while the agent ends it, and a later sto
   expect(stateWith('kubo: no answer within 3000 ms')).toBe('unresponsive');
   expect(stateWith(null)).toBe('stopping');
 });
+
+test('pins that stay failed are reported with the command that retries them', () => {
+  const judge = createDaemonEvaluator();
+  const views = [having('ipfs_cluster_service', 'pins-failed')];
+  const reportAt = (ms: number) => JSON.stringify(judge.judge(views, 'master', ms));
+  expect(reportAt(0)).not.toContain('recover --local');
+  expect(reportAt(30_000)).toContain('ipfs-cluster-ctl recover --local');
+});
