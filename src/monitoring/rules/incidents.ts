@@ -639,6 +639,8 @@ function adviceOn({ rule, node }: OpenAlert, situation: Situation): string {
     const renew = daemonCommand(situation, member, 'daemon renew lotus');
     return `If Lotus's chain store fills it, run ${renew}, while a snapshot still fits.`;
   }
+  if (rule === 'storage-damage' && member?.record?.figures?.damage_repairs !== undefined)
+    return `Check the disk of ${node}. Run ${run('status')} there to see what was damaged.`;
   if (rule === 'backup-stale')
     return `Check the nightly job, or run ${run('backup --to TARGET')} to see why it fails.`;
   return `Run ${run(node === null ? 'members' : `health ${node}`)}.`;

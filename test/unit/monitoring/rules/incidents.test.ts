@@ -396,3 +396,9 @@ test('a planned restart of kubo is no incident, and a kubo that is cut off is on
     expect.stringMatching(/^kubo on worker-2: why\. Open that port.* --node worker-2/),
   ]);
 });
+
+test('repaired damage leads to the status of its node, since the health score omits it', () => {
+  const damaged = { 'worker-1': reporting({ figures: { damage_repairs: 1 } }) };
+  const [text] = textsOf(damaged, { alerts: [alert('storage-damage', 'worker-1', 0)] });
+  expect(text).toContain('Check the disk of worker-1. Run `bellwether status` there');
+});
