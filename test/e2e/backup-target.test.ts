@@ -73,6 +73,8 @@ test('a wrong key changes nothing', async () => {
 test('a deleted name comes back, and so does an older file of it', async () => {
   await cli('master-1', 'name', 'rm', 'family');
   await cli('master-1', 'gc');
+  const bare = await run('master-1', 'restore', '--from', target, '--only', 'family');
+  expect(bare.err).toContain('such as @family, or the CID of a pin');
   const { out } = await cli('master-1', 'restore', '--from', target, '--only', '@family');
   expect(out).toContain('is back');
   const again = await cli('master-1', 'restore', '--from', target, '--only', '@family');

@@ -42,7 +42,10 @@ function wantedOf(text: string): Wanted {
   if (reference !== null)
     return { text, type: 'name', id: reference.name, path: namesIn(reference.path) };
   if (/^[a-z0-9-]{1,30}(\/|$)/.test(text) && !text.startsWith('baf'))
-    throw new AgentError('bad-request', `--only takes a CID or a name; did you mean @${text}?`);
+    throw new AgentError(
+      'bad-request',
+      `--only takes a name with its @, such as @${text}, or the CID of a pin that 'add' has stored`,
+    );
   const { cid, names } = cidReferenceOf(text);
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
 }
