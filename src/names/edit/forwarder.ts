@@ -90,8 +90,12 @@ export function createForwarder(
       answers.push(yield* attempt(runtime.call('take', { to, request, timeoutMs })));
       answered.raise();
     }
+    // An election replaces a frozen leader seconds before the failure detector suspects it.
+    const wasLeader = to === context.leader();
+    const isDeposed = (): boolean => wasLeader && (context.leader() ?? to) !== to;
     runtime.spawn('edits were not passed on', call());
-    while (!(yield* answered.wait(watchEveryMs))) if (!context.isReachable(to)) return null;
+    while (!(yield* answered.wait(watchEveryMs)))
+      if (!context.isReachable(to) || isDeposed()) return null;
     const [answer] = answers;
     if (!answer?.ok || answer.value.outcomes.length !== batch.length) return null;
     const { outcomes } = answer.value;

@@ -92,6 +92,22 @@ describe.each<[string, (node: TestNode) => unknown]>([
   });
 });
 
+test.each([
+  ['b', 'c', ['b', 'c']],
+  ['b', null, ['b']],
+  ['d', 'c', ['b']],
+])('while b is silent and the lead goes from %s to %s, the editors are %j', (from, to, editors) => {
+  const node = startForwarder({ leader: from });
+  const value = { made: [], isSettled: true };
+  node.answers.propose = () => ({ ok: true, index: 12, version: null, value });
+  node.hold('take', () => editorsOf(node).at(-1) === 'b');
+  node.edit(put('x'));
+  node.world.leader = to;
+  node.pass(200);
+  expect(editorsOf(node)).toEqual(editors);
+  expect(node.entries()).toHaveLength(editors.length - 1);
+});
+
 test('an edit that was forwarded is not refused when it times out', () => {
   const node = startForwarder();
   node.hold('take');
