@@ -152,8 +152,8 @@ export const identityBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'health/rules/failure-detector.ts',
-        find: '    if (lateMs < lagMsMin) return;\n',
-        replace: '    if (lateMs < lagMsMin || lateMs > 0) return;\n',
+        find: '    forgiveStandstill(nowMs);\n',
+        replace: '',
       },
       {
         file: 'health/rules/probes.ts',
