@@ -12,13 +12,16 @@ test('kill -9 of the leader during a repair loses no pin, and the surplus is tri
   const cids: string[] = [];
   await burst(cluster, 'worker-1', 1000, cids);
   await expectAllCopied(cluster, cids);
-  await cluster.leads('master-1');
+  // Either master may lead after the burst, and an equal does not take over.
+  const leadingMaster = async () => /^master-.*/.exec(await cluster.leader())?.[0] ?? null;
+  const leader = await until('a master leads', leadingMaster, { deadlineMs });
+  const other = leader === 'master-1' ? 'master-2' : 'master-1';
   const summary = async () =>
-    (await getJson<Summary>(`${cluster.node('master-2').url}/status`))?.replication;
+    (await getJson<Summary>(`${cluster.node(other).url}/status`))?.replication;
   await cluster.signal('worker-1', 'SIGKILL');
   await until('a repair', async () => (await summary())?.overReplicated || null, { deadlineMs });
-  await cluster.signal('master-1', 'SIGKILL');
-  cluster.start('master-1');
+  await cluster.signal(leader, 'SIGKILL');
+  cluster.start(leader);
   await expectAllCopied(cluster, cids);
   await expect.poll(summary, { timeout: deadlineMs }).toMatchObject({ overReplicated: 0 });
   cluster.start('worker-1');

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { Outcome } from '../../src/operations/what-if.ts';
 import { until } from './cluster.ts';
-import { eventually, fiveNames, startWatchedCluster } from './monitoring.ts';
+import { eventually, fiveNames, recorded, startWatchedCluster } from './monitoring.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';
 
 const fileBytes = 50_000;
@@ -122,6 +122,8 @@ test('a killed worker is reported once after 30 s, and once when it returns', as
   await it.voters(3);
   await it.signal('worker-1', 'SIGKILL');
   await eventually(() => it.told('member-failed', 'worker-1'), ['firing']);
+  // A leader that is elected before the delivery is committed sends the alert again.
+  await recorded(it.node('master-1').url, 'worker-1', 'firing');
   it.start('worker-1');
   await eventually(() => it.told('member-failed', 'worker-1'), ['firing', 'resolved']);
 });
