@@ -50,10 +50,17 @@ export async function makeExternal(machines: Machines): Promise<Operator> {
   async function restart(target: Target, env: object = {}): Promise<void> {
     const unit = unitOf(target);
     if (unit.child?.kill('SIGKILL')) await once(unit.child, 'exit');
-    const log = openSync(`${machines.binaryOf(target)}.log`, 'a');
+    const logFile = `${machines.binaryOf(target)}.log`;
+    const log = openSync(logFile, 'a');
     unit.child = spawn('nsenter', [...machines.entranceOf(target.name), ...unit.argv], {
       env: { ...unit.env, ...env },
       stdio: ['ignore', log, log],
+    });
+    // The log is deleted with the folder, and no agent has the output of an external daemon.
+    unit.child.once('exit', (code) => {
+      if (code === null) return;
+      const output = readFileSync(logFile, 'utf8').slice(-4000);
+      console.error(`${target.type} of ${target.name} exited with ${code}:\n${output}`);
     });
   }
 
