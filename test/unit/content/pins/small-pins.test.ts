@@ -54,6 +54,12 @@ test('files that wait together share one sync, and are pinned only after it', as
   expect([rows('holds WHERE block > 0'), contradictions()]).toEqual([0, []]);
 });
 
+test('a pinned file is held by its pin alone, so a collection may take it later', async () => {
+  const { store, pinEach } = setUp();
+  expect(await pinEach([a])).toEqual([true]);
+  expect(store.busy(keyOf(a))).toBe(false);
+});
+
 test('only a file that awaits its entry gets a lease, and before its pin', async () => {
   const { smallPins, changed } = setUp();
   const pin = (one: Block, awaitsEntry: boolean) =>

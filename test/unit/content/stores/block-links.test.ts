@@ -52,6 +52,11 @@ function setUp(blocks = 9) {
   };
 }
 
+test('adding a node says whether its block was loose', () => {
+  const { add } = setUp(1);
+  expect([add(file(1)), add(folder(1))]).toEqual([true, false]);
+});
+
 describe('a release', () => {
   test('loosens only the blocks that no other pin needs, under the present tag', () => {
     const { links, addTwoPins, release, loose, column, contradictions, rows } = setUp(6);

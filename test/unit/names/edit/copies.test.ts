@@ -1,6 +1,7 @@
 /** When a DAG counts as stored, and which holders are asked for it. */
 import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
+import { missingCopiesOf } from '../../../../src/names/edit/answers.ts';
 import type { EditCalls, EditView, Holders } from '../../../../src/names/edit/api.ts';
 import { type CopyRequest, createReplicator, silentMs } from '../../../../src/names/edit/copies.ts';
 import { catalogQueryOf } from '../../../../src/replication/machine/catalog-calls.ts';
@@ -300,4 +301,19 @@ test('a refusal names the holder that has the DAG but does not count', () => {
   const result = replicate('s', { spares: [], uncounted: ['c'] });
   pass(limitMs);
   expect(JSON.stringify(result())).toMatch(/b is full.*c does not count.*stop reservation/);
+});
+
+test.each([
+  [['fetching', 'unavailable'], true],
+  [['fetching', 'pinned'], false],
+  [['failed', 'failed'], false],
+] as const)('copies that are %j may lack a block: %s', (states, mayLackBlock) => {
+  const answers = new Map(
+    states.map((state, at) => [`${at}`, { ok: true, value: copyOf(state) } as const]),
+  );
+  const missing = missingCopiesOf(viewOf(), answers, [...answers.keys()], {
+    needed: 2,
+    chosen: [],
+  });
+  expect(missing.mayLackBlock).toBe(mayLackBlock);
 });

@@ -1,7 +1,7 @@
 /** When the editor of a name acknowledges an edit, and what it proposes for it. */
 import { describe, expect, test } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
-import type { NameRecord } from '../../../../src/catalog/names.ts';
+import { type NameRecord, settingsDefault } from '../../../../src/catalog/names.ts';
 import type { EditBase } from '../../../../src/catalog/query-edits.ts';
 import { notMade } from '../../../../src/names/edit/queue.ts';
 import { checkQuota } from '../../../../src/names/edit/rules.ts';
@@ -481,6 +481,15 @@ describe('an edit of S3', () => {
     const node = startNode({ record: null });
     const outcomes = node.take([put('x', { bucket: 'existing' })]);
     expect(outcomes()).toMatchObject([{ code: 'not-found', members: { missingName: 'home' } }]);
+  });
+
+  test.each([
+    ['new', 30 * 86_400_000],
+    [undefined, settingsDefault.keepForMs],
+  ] as const)('with the bucket %s gives a new name the age limit %s', (bucket, keepForMs) => {
+    const node = startNode({ record: null });
+    node.take([put('x', { bucket })]);
+    expect(Object(node.entries()[0]?.[1]).value.settings.keepForMs).toBe(keepForMs);
   });
 
   test.each([
