@@ -207,6 +207,8 @@ const summarySchema = z.object({
   underReplicated: z.int().min(0),
   /** Those of them that were added a moment ago, and have enough holders. Absent if none. */
   arriving: z.int().min(0).optional(),
+  /** Those of them that were complete once, and that no running member has or can fetch. */
+  withoutCopy: z.int().min(0).optional(),
   overReplicated: z.int().min(0),
   /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
   outsideRule: z.int().min(0).optional(),

@@ -96,6 +96,27 @@ test('damage that a read finds has all copies of that node re-hashed', async () 
   await remove(cid);
 });
 
+test('a pin that has lost its last copy is critical until it is added again', async () => {
+  const bytes = randomBytes(mebibyte);
+  const query = 'min=3&max=3&profile=kubo-cidv1';
+  const cid = await add('master-1', bytes, query);
+  await copiesWhere(cluster, cid, 'three', (on) => on.length === 3);
+  const leaf = present(blocksOf(cid, names.map(storeOf))?.[2], 'a leaf');
+  for (const name of names) storeOf(name).remove(leaf);
+  await call('master-1', 'POST', `/v1/pins/${cid}/verify`);
+  const incident = async () =>
+    (await cluster.status('master-2'))?.incidents.find(({ code }) => code === 'under-replicated');
+  await expect.poll(incident, { timeout: 60_000 }).toMatchObject({
+    severity: 'critical',
+    text: expect.stringContaining('1 pin has no complete copy on a running node'),
+  });
+
+  await add('master-1', bytes, query);
+  await expect.poll(incident, { timeout: 60_000 }).toBeUndefined();
+  await eventually('it is whole', () => names.every((name) => isWhole(name, cid)));
+  await remove(cid);
+});
+
 test('content of repeated blocks needs room only for those blocks', async () => {
   const cid = await add('master-1', Buffer.alloc(150 * mebibyte), 'min=3&max=3');
   await eventually('every node has it', () => names.every((name) => isWhole(name, cid)));

@@ -2899,6 +2899,8 @@ export interface Replication {
   underReplicated: number;
   /** Under-replicated pins that were just added; absent if none */
   arriving?: number;
+  /** Under-replicated pins that no running node has any more; absent if none */
+  withoutCopy?: number;
   checking: number | null;
   overReplicated: number;
   /** Pins whose rule too few nodes match; absent if none */

@@ -84,6 +84,7 @@ export interface Situation {
   readonly replication: {
     readonly underReplicated: number;
     readonly arriving?: number | undefined;
+    readonly withoutCopy?: number | undefined;
     readonly outsideRule?: number | undefined;
     readonly stranded?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly fetching: number;
@@ -550,6 +551,7 @@ function pinsShort(situation: Situation): Incident[] {
   const { replication, outlook } = situation;
   if (replication === null || outlook === null) return [];
   const { tooFewNodes } = outlook;
+  const { withoutCopy = 0 } = replication;
   const total = replication.underReplicated;
   const count = total - lackingOf(outlook);
   const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
@@ -561,7 +563,7 @@ function pinsShort(situation: Situation): Incident[] {
     situation.members.some(restartsKubo) ||
     replication.unknown?.some((one) => isPlanned(situation, one));
   if (isRestart && (forMs ?? 0) < restartShortMs) return [];
-  const isCopying = replication.fetching > 0 && tooFewNodes === 0;
+  const isCopying = replication.fetching > 0 && tooFewNodes === 0 && withoutCopy === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
   const absent = outlook.bound > 0 ? absentAdvice(outlook) : null;
   const advice =
@@ -571,12 +573,16 @@ function pinsShort(situation: Situation): Incident[] {
   const text = textOf([
     `${pinsHave(count)} fewer copies than the minimum.`,
     count < total && `With those on members that are down, ${total} are under-replicated.`,
+    withoutCopy > 0 &&
+      `${pinsHave(withoutCopy)} no complete copy on a running node, and fetching has failed. ` +
+        'Bring back a machine that has the content, restore it from a backup, or add it again.',
     tooFewNodes > 0 && `Too few nodes can take a copy${withinRules(outlook)}${which}${advice}.`,
     absent !== null && absent,
     isCopying && 'Copies are being fetched.',
     `Run ${run('pin ls --state under-replicated')} to see which.`,
   ]);
-  return [{ code: 'under-replicated', severity: 'warning', nodes: [], forMs, text }];
+  const severity = withoutCopy > 0 ? 'critical' : 'warning';
+  return [{ code: 'under-replicated', severity, nodes: [], forMs, text }];
 }
 
 function rulesUnmet({ replication, outlook }: Situation): Incident[] {

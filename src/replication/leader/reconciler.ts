@@ -19,6 +19,7 @@ import { holderCopiesOf } from '../plan/name-copies.ts';
 import { isStoring } from '../plan/observed.ts';
 import {
   type Cluster,
+  isWithoutCopy,
   nodeStateOf,
   type PinCopies,
   provedPeersOf,
@@ -142,7 +143,8 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const addedAtMs = allocation.reason === 'new-pin' ? copies.pin.createdAtMs : null;
     const isUpload = pinKindOf(copies.pin) === 'upload';
     const found = replicationStateOf(copies);
-    deviations.note(cid, { expected, found, isCounted, addedAtMs, isUpload });
+    const states = { expected, found, isCounted, addedAtMs, isUpload };
+    deviations.note(cid, { ...states, isWithoutCopy: isWithoutCopy(copies) });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);
@@ -275,6 +277,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const short = found.short - uploads;
     const checking = found.checking + uploads;
     const arriving = fresh - uploads;
+    const withoutCopy = Math.min(short, deviations.withoutCopy());
     const stranded = short > 0 ? yield* strandedNames(context) : [];
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]
@@ -285,6 +288,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       pins: survey.pins,
       underReplicated: short,
       ...(arriving > 0 && { arriving }),
+      ...(withoutCopy > 0 && { withoutCopy }),
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
       ...(stranded.length > 0 && { stranded }),

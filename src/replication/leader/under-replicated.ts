@@ -18,6 +18,7 @@ interface Deviation {
   /** The wall time of the add, while the pin has its first allocation. */
   readonly addedAtMs: Ms | null;
   readonly isUpload?: boolean;
+  readonly isWithoutCopy?: boolean;
 }
 
 export interface Deviations {
@@ -30,11 +31,14 @@ export interface Deviations {
   arriving(wallMs: Ms): number;
   /** Those of them that are parts of uploads, as of the last call of `arriving`. */
   arrivingUploads(): number;
+  /** How many of the short pins no running member has, or can fetch. */
+  withoutCopy(): number;
 }
 
 export function createDeviations(): Deviations {
   const pins = new Map<CidText, Deviation>();
   const arrivals = new Map<CidText, Ms>();
+  const withoutCopy = new Set<CidText>();
   const change = { placed: 0, checking: 0, short: 0 };
 
   function count({ expected, found, isCounted }: Deviation, sign: 1 | -1): void {
@@ -49,6 +53,8 @@ export function createDeviations(): Deviations {
       if (old !== undefined) count(old, -1);
       pins.delete(cid);
       arrivals.delete(cid);
+      if (states?.isWithoutCopy && states.isCounted) withoutCopy.add(cid);
+      else withoutCopy.delete(cid);
       if (states === null || states.expected === states.found) return;
       pins.set(cid, states);
       count(states, 1);
@@ -62,7 +68,8 @@ export function createDeviations(): Deviations {
       return arrivals.size;
     },
     arrivingUploads: () => [...arrivals.keys()].filter((cid) => pins.get(cid)?.isUpload).length,
-    cids: () => pins.keys(),
+    withoutCopy: () => withoutCopy.size,
+    cids: () => [...pins.keys(), ...withoutCopy],
     counts: (survey, unexamined) => {
       // The survey is a moment older than the notes, so a pin may be counted twice.
       const within = (value: number, most: number): number => Math.max(0, Math.min(value, most));

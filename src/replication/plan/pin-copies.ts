@@ -69,6 +69,19 @@ export function replicationStateOf({ pin, verified, checking }: PinCopies): Repl
   return verified.length + checking.length >= pin.min ? 'checking' : 'short';
 }
 
+/**
+ * Whether the pin was complete once, but no running member has it now, and a fetch of it has
+ * failed. A retry reports `fetching`, so the failure shows in its attempts.
+ */
+export function isWithoutCopy({ pin, copies, strays }: PinCopies): boolean {
+  const mayBeWhole = ({ node, state }: Copy): boolean =>
+    isVerified(state) || (state.type === 'unknown' && node?.state === 'alive');
+  const hasFailed = ({ state }: Copy): boolean =>
+    state.type === 'incomplete' && state.status.attempts > 0;
+  if (pin.bytes === null || strays.length > 0) return false;
+  return copies.some(hasFailed) && !copies.some(mayBeWhole);
+}
+
 function lostCodeOf(cause: UnknownCause): LostCode {
   if (cause === 'silent' || cause === 'not-reported') return 'gone';
   return cause === 'doubted' ? 'copy-failed' : 'not-vouching';

@@ -70,6 +70,9 @@ export const Replication = z.object({
   pins: int,
   underReplicated: int,
   arriving: int.optional().describe('Under-replicated pins that were just added; absent if none'),
+  withoutCopy: int
+    .optional()
+    .describe('Under-replicated pins that no running node has any more; absent if none'),
   /** Pins that are neither verified nor known to be short; null except on the leader. */
   checking: int.nullable(),
   overReplicated: int,

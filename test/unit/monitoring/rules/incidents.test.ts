@@ -39,10 +39,10 @@ const reporting = (record: Partial<MemberSituation['record']>): Partial<MemberSi
 });
 
 /** The texts for a cluster of five, whose first three members vote. */
-function textsOf(
+function incidentsWith(
   changes: Record<string, Partial<MemberSituation>>,
   more: Partial<Situation> = {},
-): string[] {
+) {
   const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
   const members = names.map((name, at): MemberSituation => {
     const role = name.slice(0, -2) as MemberSituation['role'];
@@ -65,8 +65,11 @@ function textsOf(
     outlook: outlook({}),
     alerts: [],
     ...more,
-  }).map(({ text }) => text);
+  });
 }
+
+const textsOf = (...given: Parameters<typeof incidentsWith>): string[] =>
+  incidentsWith(...given).map(({ text }) => text);
 
 const ofDeadWorker = (more: Partial<Situation>): string | undefined =>
   textsOf({ 'worker-2': down }, { outlook: short, replication: leaderSays(49), ...more })[0];
@@ -197,6 +200,17 @@ test('pins that lack copies are told unless they are new, and at once if nodes a
   expect(textsOf({}, { replication, alerts: since(20_000) })[0]).toMatch(/^1 pin has fewer/);
   const cramped = { replication, alerts: since(0), outlook: outlook({ tooFewNodes: 1 }) };
   expect(textsOf({}, cramped)[0]).toContain('add a machine, or lower the minimum');
+});
+
+test('a pin without any copy is critical, and no repair is promised', () => {
+  const replication = { underReplicated: 2, fetching: 3 };
+  expect(incidentsWith({}, { replication })).toMatchObject([
+    { severity: 'warning', text: expect.stringContaining('are being fetched') },
+  ]);
+  const [lost] = incidentsWith({}, { replication: { ...replication, withoutCopy: 1 } });
+  expect(lost?.severity).toBe('critical');
+  expect(lost?.text).toMatch(/1 pin has no complete copy.*restore it from a backup/);
+  expect(lost?.text).not.toContain('being fetched');
 });
 
 test('pins that were just added are no incident, and hide no other', () => {

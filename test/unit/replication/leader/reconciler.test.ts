@@ -145,6 +145,39 @@ describe('the counts', () => {
     expect(machine.summary()).toMatchObject({ fetching: 0, failed: 0 });
   });
 
+  describe('of pins without a copy', () => {
+    const retried = pinStatus('x', 'fetching');
+    const start = (change = {}) =>
+      startLeader([pinRecord('x', ['a', 'b'], { min: 2, max: 2, ...change })]);
+
+    test.each([
+      ['every fetch has failed', 1, [pinStatus('x', 'unavailable')], {}],
+      ['every fetch is being retried', 1, [retried], {}],
+      ['no fetch has failed yet', undefined, [{ ...retried, attempts: 0 }], {}],
+      ['it was never complete', undefined, [retried], { bytes: null }],
+    ])('are right if %s', (_, count, listed, change) => {
+      const { settle, node, machine } = start(change);
+      for (const peer of ['a', 'b']) node(peer).listed = listed;
+      expect(settle().short).toBe(1);
+      expect(machine.summary()?.withoutCopy).toBe(count);
+    });
+
+    test.each<[string, (leader: ReturnType<typeof start>) => unknown]>([
+      ['a holder has it', ({ node }) => Object.assign(node('b'), { listed: [] })],
+      ['a holder starts', ({ node }) => Object.assign(node('b'), { listed: [], says: 'starting' })],
+      ['another node has it', ({ node }) => Object.assign(node('c'), { listed: [pinStatus('x')] })],
+      ['it is removed', ({ catalog }) => catalog.remove('x')],
+    ])('drop a pin once %s', (_, change) => {
+      const leader = start();
+      for (const peer of ['a', 'b']) leader.node(peer).listed = [retried];
+      leader.settle();
+      expect(leader.machine.summary()?.withoutCopy).toBe(1);
+      change(leader);
+      leader.settle();
+      expect(leader.machine.summary()?.withoutCopy).toBeUndefined();
+    });
+  });
+
   test('find the copies that a node of release 0.1.0 does not list', () => {
     const { settle, node } = startLeader(pairs(1500));
     node('b').says = '0.1.0';
