@@ -23,7 +23,10 @@ const missed = (reasons: readonly Reason[]): string =>
   `it would be missed (${reasons.map(({ detail }) => detail).join('; ')}): drain it first`;
 
 const staying = (whys: readonly string[]): AgentError =>
-  new AgentError('conflict', `this node stays: ${whys.join('; and ')}; or repeat this with force`);
+  new AgentError(
+    'conflict',
+    `this node stays: ${whys.join('; and ')}; or repeat this with --force`,
+  );
 
 export interface OwnRemovalDeps {
   /** Why the member should not stop, as this node sees it while it leads. */

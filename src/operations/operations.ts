@@ -102,7 +102,7 @@ export function createForget(deps: ForgetDeps): Operations['forget'] {
     if (whyLost !== null)
       whys.push(`${whyLost}: start it again and make another master first, role set NAME master`);
     if (whys.length === 0) return;
-    const text = `${name} stays a member: ${whys.join('; and ')}; or repeat this with force`;
+    const text = `${name} stays a member: ${whys.join('; and ')}; or repeat this with --force`;
     throw new AgentError('conflict', text);
   }
 

@@ -224,7 +224,8 @@ async function forget({ client, args: [name = ''], options, print }: Context): P
   });
   const lost = loss?.pinsLost
     ? `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
-      `folder of ${name} until you have added them again.\n`
+      `folder of ${name}: \`${programText()} pin ls --state under-replicated\` lists such pins, ` +
+      'and "Rejoin with a new key" in docs/recovery.md brings their blocks back.\n'
     : '';
   const more =
     'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +

@@ -23,7 +23,7 @@ test('the last that has the authority key stays a member until somebody forces i
   const { state, removed, forget } = setUp();
   state.whyLost = 'it has the last key';
   await expect(forget('m1')).rejects.toThrow(
-    /^m1 stays a member: it has the last key.*with force$/,
+    /^m1 stays a member: it has the last key.*with --force$/,
   );
   // Whoever repeats it with force was told all of it.
   state.alive = true;

@@ -46,7 +46,7 @@ test('who would be missed stays, and so does the last that has the authority key
   await expect(leave()).rejects.toThrow('no other master has the key: start another master');
   // Whoever repeats it with force was told all that is lost.
   state.codes = ['pins'];
-  await expect(leave()).rejects.toThrow(/because of pins.*no other master.*with force$/);
+  await expect(leave()).rejects.toThrow(/because of pins.*no other master.*with --force$/);
   expect(done).toEqual([]);
   state.codes = ['pins'];
   await leave(true);

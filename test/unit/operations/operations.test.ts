@@ -167,7 +167,7 @@ test('members that leave at once don’t take every copy of a pin with them', as
   const ends = await Promise.allSettled(['w8', 'w9', 'w10'].map((peer) => ask(peer, false)));
   expect(ends.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'rejected']);
   expect(ends[1]).toMatchObject({ reason: { code: 'conflict' } });
-  expect(String(Object(ends[1]).reason)).toMatch(/1 pin would fall below.*with force$/);
+  expect(String(Object(ends[1]).reason)).toMatch(/1 pin would fall below.*with --force$/);
   expect(names()).toEqual(['m1', 'w9', 'w10']);
   // Whose answer was lost asks again; an older program has judged by itself, or was forced.
   await ask('w8', false);
