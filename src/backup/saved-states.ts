@@ -115,3 +115,30 @@ export async function statesOfCid(
   if (stored === 'lost' && !contents.dags.wasWhole(state.cid)) return [];
   return [{ ...state, snapshot: snapshots[0], listed: undefined }];
 }
+
+/**
+ * The CIDs of the pins with this name, in the newest snapshot that has any. The versions of a name
+ * are pinned under that name too, and are left out.
+ */
+export async function cidsOfPinName(
+  contents: Contents,
+  { snapshots }: Scope,
+  name: string,
+): Promise<string[]> {
+  for (const snapshot of snapshots) {
+    const pinned: string[] = [];
+    let versions: readonly string[] = [];
+    try {
+      for await (const listed of readList(contents, snapshot)) {
+        if (listed.name !== name) continue;
+        if (listed.type === 'pin') pinned.push(listed.cid);
+        else versions = [listed.cid, ...listed.versions];
+      }
+    } catch (thrown) {
+      nullIfLost(thrown);
+    }
+    const cids = pinned.filter((cid) => !versions.includes(cid));
+    if (cids.length > 0) return cids;
+  }
+  return [];
+}

@@ -70,6 +70,27 @@ test('a wrong key changes nothing', async () => {
   expect(filesBelow(target)).toEqual(before);
 });
 
+test('a removed pin comes back by its name, unless several pins had that name', async () => {
+  const add = (text: string) => {
+    writeTree(cluster.dir, { 'note.txt': text });
+    return json<{ cid: string }>('master-1', 'add', join(cluster.dir, 'note.txt'), '--min', '1');
+  };
+  const restore = ['restore', '--from', target, '--only', 'note.txt'];
+  const one = await add('the first note');
+  await cli('master-1', 'backup', '--to', target);
+  await cli('master-1', 'pin', 'rm', 'note.txt');
+  await cli('master-1', 'gc');
+  await cli('master-1', 'backup', '--to', target);
+  expect((await cli('master-1', ...restore)).out).toContain(`is pinned as ${one.cid}`);
+  expect((await cli('master-1', 'cat', one.cid)).out).toBe('the first note');
+
+  const other = await add('the second note');
+  await cli('master-1', 'backup', '--to', target);
+  const refused = await run('master-1', ...restore);
+  expect(refused.exit).toBe(2);
+  for (const { cid } of [one, other]) expect(refused.err).toContain(cid);
+});
+
 test('a deleted name comes back, and so does an older file of it', async () => {
   await cli('master-1', 'name', 'rm', 'family');
   await cli('master-1', 'gc');

@@ -1,5 +1,5 @@
 /**
- * `restore --from TARGET --only WHAT` brings a name, a path in one, or a CID back into the running
+ * `restore --from TARGET --only WHAT` brings a name, a path in one, or a pin back into the running
  * cluster. A name gets a new version, and an existing pin stays as it is. If files are lost, it
  * restores the rest and lists them.
  */
@@ -7,7 +7,7 @@
 import { faultsOf } from '../../backup/damage.ts';
 import { isLoss } from '../../backup/repository.ts';
 import { type Restorable, restorable, type State } from '../../backup/restorable.ts';
-import { statesOfCid, statesOfNames } from '../../backup/saved-states.ts';
+import { cidsOfPinName, statesOfCid, statesOfNames } from '../../backup/saved-states.ts';
 import type { Listed, Snapshot } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
@@ -19,6 +19,7 @@ import { pathInside } from '../../content/formats/tar-folder.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
+import { cidPlaceOf } from '../pin-name.ts';
 import { firstOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
@@ -35,19 +36,33 @@ interface Wanted {
   readonly path: readonly string[];
 }
 
-function wantedOf(text: string): Wanted {
+function referenceOf(text: string): Wanted {
   const namesIn = (path: string): string[] =>
     pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
   const reference = nameReferenceOf(text);
   if (reference !== null)
     return { text, type: 'name', id: reference.name, path: namesIn(reference.path) };
-  if (/^[a-z0-9-]{1,30}(\/|$)/.test(text) && !text.startsWith('baf'))
-    throw new AgentError(
-      'bad-request',
-      `--only takes a name with its @, such as @${text}, or the CID of a pin that 'add' has stored`,
-    );
   const { cid, names } = cidReferenceOf(text);
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
+}
+
+/** A text that is neither a name with its @ nor a CID is the name of a pin. */
+async function wantedOf({ contents, scope }: Restoring, text: string): Promise<Wanted> {
+  if (text === '' || text.startsWith('@') || cidPlaceOf(text) !== null) return referenceOf(text);
+  const cids = await cidsOfPinName(contents, scope, text);
+  const [cid] = cids;
+  if (cid === undefined)
+    throw new AgentError(
+      'bad-request',
+      `the backup has no pin called ${text}. --only also takes a name with its @, such as ` +
+        `@${text}, or the CID of a pin`,
+    );
+  if (cids.length > 1)
+    throw new AgentError(
+      'bad-request',
+      `${cids.length} pins are called ${text}. Give --only one of their CIDs: ${firstOf(cids, 10)}`,
+    );
+  return { text, type: 'pin', id: cid, path: [] };
 }
 
 /** The paths of losses begin here. */
@@ -181,12 +196,10 @@ async function restoreOne(
   });
 }
 
-async function restoreAll(
-  restoring: Restoring,
-  client: Client,
-  all: readonly Wanted[],
-): Promise<Outcome> {
+async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome> {
   const { contents, scope, options, io } = restoring;
+  const all: Wanted[] = [];
+  for (const text of options.only as string[]) all.push(await wantedOf(restoring, text));
   const names = all.filter(({ type }) => type === 'name').map(({ id }) => id);
   const ofNames = await statesOfNames(contents, scope, names);
   const results: object[] = [];
@@ -223,8 +236,7 @@ async function restoreAll(
 }
 
 export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
-  const all = (options.only as string[]).map(wantedOf);
   return withRestoring(options, io, (restoring) =>
-    withAgentClient(options, io, (client) => restoreAll(restoring, client, all)),
+    withAgentClient(options, io, (client) => restoreAll(restoring, client)),
   );
 }

@@ -156,7 +156,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .option('--snapshot <id>', 'one that `backup ls` shows (default: the newest)')
     .option(
       '--only <what>',
-      'bring @NAME, @NAME/path or a CID back into the running cluster; may be repeated',
+      "bring @NAME[/path], a CID or a pin's name back into the running cluster; may be repeated",
       repeated,
     )
     .option('--yes', 'with --only: confirm, although a name that was private is public now')
