@@ -1,7 +1,8 @@
 /** Collects the states of names and pins from the lists of snapshots, for `restorable`. */
 import { present } from '../base/assert.ts';
+import { AgentError } from '../base/error.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
-import { nullIfLost } from './repository.ts';
+import { isLoss, nullIfLost } from './repository.ts';
 import type { State } from './restorable.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
 import type { Listed, ListedName, Snapshot } from './snapshots.ts';
@@ -118,7 +119,8 @@ export async function statesOfCid(
 
 /**
  * The CIDs of the pins with this name, in the newest snapshot that has any. The versions of a name
- * are pinned under that name too, and are left out.
+ * are pinned under that name too, and are left out. Throws `damaged` at a snapshot that it can't
+ * read, because an older pin with the name may have other content.
  */
 export async function cidsOfPinName(
   contents: Contents,
@@ -135,7 +137,12 @@ export async function cidsOfPinName(
         else versions = [listed.cid, ...listed.versions];
       }
     } catch (thrown) {
-      nullIfLost(thrown);
+      if (!isLoss(thrown)) throw thrown;
+      throw new AgentError(
+        'damaged',
+        `the list and catalog of snapshot ${snapshot.manifest.id} are lost, so the pin called ` +
+          `${name} is unknown. Give its CID, or choose another snapshot with --snapshot`,
+      );
     }
     const cids = pinned.filter((cid) => !versions.includes(cid));
     if (cids.length > 0) return cids;

@@ -1,0 +1,33 @@
+import { globSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { readHistory } from '../../../src/backup/history.ts';
+import { cidsOfPinName, scopeOfAll } from '../../../src/backup/saved-states.ts';
+import { withContents } from '../../../src/backup/stored-dags.ts';
+import { withWorkspace } from '../../../src/backup/workspace.ts';
+import { present } from '../../../src/base/assert.ts';
+import { pin } from '../catalog/log-writer.ts';
+import { type Fake, fakeCluster } from './fake-cluster.ts';
+
+const lookUp = (fake: Fake, name: string) =>
+  withWorkspace(null, async (workspace) => {
+    const history = await readHistory(await fake.open(), workspace.folder);
+    const scope = present(scopeOfAll(history), 'a snapshot');
+    return withContents(history, workspace, (contents) => cidsOfPinName(contents, scope, name));
+  });
+
+test('an older pin of a name does not stand in when the newest list and catalog are lost', async () => {
+  const fake = await fakeCluster();
+  const parts = () => globSync(join(fake.folder, 'g*/snapshots/*.{list,backup,spare}.age'));
+  const [older, newer] = [fake.file(1), fake.file(2)];
+  fake.bench.run({ ...pin(older), name: 'note.txt' });
+  await fake.backUp();
+  const ofOlder = parts();
+  fake.unpin(older);
+  fake.bench.run({ ...pin(newer), name: 'note.txt' });
+  await fake.backUp();
+  expect(await lookUp(fake, 'note.txt')).toEqual([newer]);
+
+  for (const path of parts()) if (!ofOlder.includes(path)) rmSync(path);
+  await expect(lookUp(fake, 'note.txt')).rejects.toMatchObject({ code: 'damaged' });
+});
