@@ -104,7 +104,7 @@ test('a token from one node works on the others until it is revoked, and leaves 
     /ci +write +revoked .* node:worker-1 +never/,
   );
   // The late request is recorded if it arrived before worker-2 had applied the revocation.
-  const refused = `(.* refused \\(401\\) +Set the policy of the pin ${cid}\n)?`;
+  const refused = `(.* refused \\(no valid token\\) +Set the policy of the pin ${cid}\n)?`;
   expect((await local('worker-2', 'audit', '--by', 'ci')).out).toMatch(
     new RegExp(`\\(ci\\) +127.0.0.1 +done +Add content.* as ${cid}\n${refused}$`),
   );
