@@ -36,7 +36,9 @@ interface Wanted {
   readonly path: readonly string[];
 }
 
-function referenceOf(text: string): Wanted {
+/** Returns null for the name of a pin: a text that is neither a name with its @ nor a CID. */
+function referenceOf(text: string): Wanted | null {
+  if (text !== '' && !text.startsWith('@') && cidPlaceOf(text) === null) return null;
   const namesIn = (path: string): string[] =>
     pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
   const reference = nameReferenceOf(text);
@@ -46,9 +48,7 @@ function referenceOf(text: string): Wanted {
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
 }
 
-/** A text that is neither a name with its @ nor a CID is the name of a pin. */
-async function wantedOf({ contents, scope }: Restoring, text: string): Promise<Wanted> {
-  if (text === '' || text.startsWith('@') || cidPlaceOf(text) !== null) return referenceOf(text);
+async function pinCalled({ contents, scope }: Restoring, text: string): Promise<Wanted> {
   const cids = await cidsOfPinName(contents, scope, text);
   const [cid] = cids;
   if (cid === undefined)
@@ -199,7 +199,8 @@ async function restoreOne(
 async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome> {
   const { contents, scope, options, io } = restoring;
   const all: Wanted[] = [];
-  for (const text of options.only as string[]) all.push(await wantedOf(restoring, text));
+  for (const text of options.only as string[])
+    all.push(referenceOf(text) ?? (await pinCalled(restoring, text)));
   const names = all.filter(({ type }) => type === 'name').map(({ id }) => id);
   const ofNames = await statesOfNames(contents, scope, names);
   const results: object[] = [];
@@ -236,6 +237,8 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
 }
 
 export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
+  // A malformed reference is refused before the target is opened.
+  for (const text of options.only as string[]) referenceOf(text);
   return withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => restoreAll(restoring, client)),
   );

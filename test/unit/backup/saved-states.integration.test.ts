@@ -31,3 +31,25 @@ test('an older pin of a name does not stand in when the newest list and catalog 
   for (const path of parts()) if (!ofOlder.includes(path)) rmSync(path);
   await expect(lookUp(fake, 'note.txt')).rejects.toMatchObject({ code: 'damaged' });
 });
+
+test('the versions of a name are not taken for a pin that was called the same', async () => {
+  const fake = await fakeCluster();
+  const added = fake.file(1);
+  fake.bench.run({ ...pin(added), name: 'notes' });
+  await fake.backUp();
+  fake.unpin(added);
+  const earlier = await fake.setName('notes', { a: fake.file(2) });
+  const current = await fake.setName('notes', { a: fake.file(3) }, [earlier]);
+  for (const cid of [earlier, current]) {
+    fake.unpin(cid);
+    fake.bench.run({ ...pin(cid), name: 'notes' });
+  }
+  await fake.backUp();
+  expect(await lookUp(fake, 'notes')).toEqual([added]);
+});
+
+test('a malformed --only is refused before the target is opened', async () => {
+  const withoutBackup = await fakeCluster();
+  const refused = await withoutBackup.cli('restore', '--only', '@a/../x');
+  expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("without '..'") });
+});
