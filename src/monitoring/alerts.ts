@@ -84,7 +84,7 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   let acting = { term: -1, index: 0 };
   let isCommitting = false;
   let hasOutcome = false;
-  let lastKnown: readonly Alert[] = [];
+  let lastKnown = { alerts: [] as readonly Alert[], wallAheadMs: 0 };
   let announced = new Map<string, Alert>();
 
   const silenced = (alert: StoredAlert): boolean =>
@@ -142,12 +142,23 @@ export function createAlerting(deps: AlertingDeps): Alerting {
     ].sort((a, b) => weight(a) - weight(b) || b.since.localeCompare(a.since));
   }
 
+  const wallAheadMs = (): Ms => Math.round(clock.wallMs() - clock.now().monoMs);
+
+  /** A pending alert is timed by the monotonic clock, so its start moves with the wall clock. */
+  function knownNow(): Alert[] {
+    const stepMs = wallAheadMs() - lastKnown.wallAheadMs;
+    return lastKnown.alerts.map((alert) => {
+      if (alert.state !== 'pending') return alert;
+      return { ...alert, since: timeText(Date.parse(alert.since) + stepMs) };
+    });
+  }
+
   function announce(): void {
     const all = listed();
-    const unknown = lastKnown.filter(
+    const unknown = knownNow().filter(
       (alert) => alert.state === 'pending' && conditions.get(alertKeyOf(alert))?.detail === null,
     );
-    lastKnown = [...all, ...unknown];
+    lastKnown = { alerts: [...all, ...unknown], wallAheadMs: wallAheadMs() };
     const firing = all.filter(({ state }) => state === 'firing');
     const before = announced;
     announced = new Map(firing.map((alert) => [alertKeyOf(alert), alert]));
@@ -209,7 +220,7 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       );
       return { alerts: listed(), deliveries, receivers: notifier.receivers };
     },
-    known: () => lastKnown,
+    known: knownNow,
     stop: notifier.stop,
   };
 }

@@ -70,7 +70,8 @@ async function expectNoFalseIncident(away?: string): Promise<void> {
   const others = nodes.filter((node) => node !== away);
   const shown = await incidentsOn([inTurn(others, rounds)]);
   const wrong = shown.filter((one) => away === undefined || `${one.nodes}` !== away);
-  for (const { code, text } of wrong) expect.soft(code, `${text} Away: ${away}`).toBeNull();
+  for (const { code, text, forMs } of wrong)
+    expect.soft(code, `${text} For ${forMs} ms. Away: ${away}`).toBeNull();
 }
 
 async function underWrites(job: () => Promise<unknown>, away?: string): Promise<void> {

@@ -17,6 +17,7 @@ const failed = factsWith({ state: 'failed' });
 function createWorld(receivers = [hook('ops')]) {
   const world = {
     nowMs: 0,
+    wallStepMs: 0,
     leader: 'a' as string | null,
     term: 1,
     canCommit: true,
@@ -41,7 +42,7 @@ function createWorld(receivers = [hook('ops')]) {
       cluster: 'test',
       clock: {
         now: () => ({ monoMs: world.nowMs, skippedMs: 0 }),
-        wallMs: () => wallMs + world.nowMs,
+        wallMs: () => wallMs + world.nowMs + world.wallStepMs,
       },
       rows: {
         now: () => world.rows,
@@ -105,6 +106,21 @@ test('a condition that ends in time leaves nothing behind', async () => {
     await world.run(1, factsWith());
   }
   expect([world.states('a'), world.got, world.commits]).toEqual([[], [], 0]);
+});
+
+test('a step of the wall clock does not age a pending alert, known or unknown', async () => {
+  const world = createWorld();
+  const ages = () =>
+    world.nodes.c
+      .known()
+      .map(({ since }) => wallMs + world.nowMs + world.wallStepMs - Date.parse(since));
+  await world.run(3, { ...factsWith(), underReplicated: 2 });
+  expect(ages()).toEqual([2000]);
+  world.wallStepMs += 240_000;
+  expect(ages()).toEqual([2000]);
+  await world.run(1, { ...factsWith(), underReplicated: null });
+  world.wallStepMs -= 600_000;
+  expect(ages()).toEqual([3000]);
 });
 
 test('a failover restarts no duration, repeats nothing and resolves nothing unknown', async () => {
