@@ -9,7 +9,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { allocations, askId, ownPins, pingingPeers } from '../../src/daemons/cluster/rest.ts';
+import {
+  afterStartPath,
+  allocations,
+  askId,
+  ownPins,
+  pingingPeers,
+} from '../../src/daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../src/daemons/daemon-client.ts';
 import { probeKubo, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
@@ -80,7 +86,7 @@ async function proxyService(real: number, api: number): Promise<void> {
   serviceUrl = `http://127.0.0.1:${real}`;
   await until(
     'the service itself answers',
-    async () => ((await getJson(`${serviceUrl}/id`)) === null ? null : true),
+    async () => ((await getJson(`${serviceUrl}${afterStartPath}`)) === null ? null : true),
     { deadlineMs: 90_000, everyMs: 200, seen: () => cluster.view(name, 'ipfs_cluster_service') },
   );
   const chosen = (await cluster.view(name, 'ipfs_cluster_service'))?.ports.api;

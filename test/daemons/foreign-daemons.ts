@@ -8,6 +8,7 @@ import { createWriteStream, existsSync, mkdirSync, readFileSync, writeFileSync }
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { afterStartPath } from '../../src/daemons/cluster/rest.ts';
 import { freePorts, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
@@ -167,7 +168,7 @@ export async function startService(options: ServiceOptions): Promise<ForeignServ
   if (!existsSync(join(folder, 'service.json')))
     execFileSync(daemonBinary('ipfs-cluster-service'), ['init'], { env, stdio: 'ignore' });
   const url = `http://127.0.0.1:${api}`;
-  const answers = () => fetch(`${url}/id`);
+  const answers = () => fetch(`${url}${afterStartPath}`);
   const name = 'ipfs-cluster-service';
   const started = await start({ name, args: ['daemon'], folder, env, answers });
   return { ...started, url, proxy, pinning, swarm, peerId: idIn(join(folder, 'identity.json')) };
@@ -196,7 +197,7 @@ export async function startFollow(options: FollowOptions): Promise<ForeignDaemon
   const common = ['--config', folder, cluster];
   execFileSync(daemonBinary(name), [...common, 'init', initUrl], { env, stdio: 'ignore' });
   const url = `http://127.0.0.1:${api}`;
-  const answers = () => fetch(`${url}/id`);
+  const answers = () => fetch(`${url}${afterStartPath}`);
   const started = await start({ name, args: [...common, 'run'], folder, env, answers });
   return { ...started, url, swarm, peerId: idIn(join(folder, cluster, 'identity.json')) };
 }

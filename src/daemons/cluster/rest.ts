@@ -57,13 +57,25 @@ const metricSchema = z.looseObject({
 /** Lists of pins grow with the cluster; this is some millions of them. */
 const listBytesMax = 1024 * 1024 * 1024;
 
+/**
+ * ipfs-cluster 1.1 serves its API a moment before its consensus is set up, and crashes if `/id`
+ * arrives in between. A pin's state is answered only afterwards, whether or not the pin exists.
+ */
+export const afterStartPath = '/pins/bafkqaaa?local=true';
+
+/** The clients whose daemon answered the last request for its id. */
+const answering = new WeakSet<DaemonClient>();
+
 /** Fetches `/id`. Throws if the peer is not `expected`; null accepts every peer. */
 export async function askId(
   client: DaemonClient,
   expected: string | null,
   signal: AbortSignal,
 ): Promise<ClusterId> {
+  const hasStarted = answering.delete(client);
+  if (!hasStarted) await client.status({ path: afterStartPath, signal });
   const id = await client.json(idSchema, { path: '/id', signal });
+  answering.add(client);
   if (expected !== null && id.id !== expected)
     throw new AgentError(
       'unavailable',

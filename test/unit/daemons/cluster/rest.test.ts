@@ -4,6 +4,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import {
+  afterStartPath,
   allocation,
   allocations,
   askId,
@@ -54,6 +55,27 @@ test('who answers is who we expect, or it is an error that names both', async ()
   expect((await askId(client, own, soon())).version).toBe('1.1.0');
   expect((await askId(client, null, soon())).id).toBe(own);
   await expect(askId(client, 'somebody', soon())).rejects.toThrow(`${own} (vm); our daemon is`);
+});
+
+test('a daemon that may be starting is asked for its id only after the state of a pin', async () => {
+  const asked: string[] = [];
+  let isDown = false;
+  const client = await clientOf((url, response) => {
+    asked.push(url);
+    if (isDown) response.destroy();
+    else response.end(JSON.stringify(idAnswer));
+  });
+  const askedBy = async () => {
+    await askId(client, own, soon()).catch(() => null);
+    return [...new Set(asked.splice(0))];
+  };
+  expect(await askedBy()).toEqual([afterStartPath, '/id']);
+  expect(await askedBy()).toEqual(['/id']);
+  isDown = true;
+  expect(await askedBy()).toEqual(['/id']);
+  expect(await askedBy()).toEqual([afterStartPath]);
+  isDown = false;
+  expect(await askedBy()).toEqual([afterStartPath, '/id']);
 });
 
 test('who has no kubo answers all the same', async () => {

@@ -78,8 +78,8 @@ test.each<[string, (response: ServerResponse) => void]>([
   ['takes longer than a look may', () => undefined],
 ])('a list that %s is no silence of the daemon', async (_, answerPins) => {
   const server = createServer(({ url }, response) => {
-    if (url === '/id') response.end(JSON.stringify(id));
-    else answerPins(response);
+    if (url === '/pins?local=true') answerPins(response);
+    else response.end(JSON.stringify(id));
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
