@@ -51,6 +51,7 @@ export interface Page {
     peerId: string;
     capabilities: string[];
   }[];
+  readonly incidents: { code: string; severity: string; text: string }[];
   readonly log: {
     readonly firstIndex: number;
     readonly lastIndex: number;
