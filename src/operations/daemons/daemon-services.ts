@@ -104,6 +104,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const guard = createPinGuard({
     ...common,
     nowMs,
+    wallMs: () => clock.wallMs(),
     dataFolder: deps.folder.path,
     daemons: () => daemons,
     record: federation.record,

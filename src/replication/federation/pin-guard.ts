@@ -43,11 +43,13 @@ export interface PinGuardDeps {
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly nowMs: () => Ms;
+  readonly wallMs: () => Ms;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-function catalogOf({ stores: { catalog } }: Pick<Node, 'stores'>): PinSources['catalog'] {
+function catalogOf({ stores }: Pick<Node, 'stores'>, wallMs: () => Ms): PinSources['catalog'] {
+  const { catalog } = stores;
   return {
     all: async () => {
       const cids = new Set<string>();
@@ -56,7 +58,10 @@ function catalogOf({ stores: { catalog } }: Pick<Node, 'stores'>): PinSources['c
       for await (const { pins } of pagesOf(read)) for (const { cid } of pins) cids.add(cid);
       return cids;
     },
-    has: async (cid) => (await catalog.query('pins.get', { cid })).value !== null,
+    ageMs: async (cid) => {
+      const { value } = await catalog.query('pins.get', { cid });
+      return value && wallMs() - value.createdAtMs;
+    },
     tombstone: async (cid) => {
       const { value } = await catalog.query('tombstones.get', { cid });
       return value === null ? null : JSON.stringify(value);
@@ -69,6 +74,8 @@ export function createPinGuard(deps: PinGuardDeps) {
   const stop = aborter.signal;
   let pins: UserPins | null = null;
   let listed = 0;
+  /** The operator's own service has not answered since the last comparison. */
+  let wasSilent = true;
 
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(askMsMax, "checking users' kubo pins", work, stop);
@@ -129,7 +136,11 @@ export function createPinGuard(deps: PinGuardDeps) {
       return ask((signal) => ownState(peerClient, cid, signal));
     };
     try {
-      await work(pins, { kubo: kuboOf(kuboClient), stateOf, catalog: catalogOf(node) });
+      await work(pins, {
+        kubo: kuboOf(kuboClient),
+        stateOf,
+        catalog: catalogOf(node, deps.wallMs),
+      });
     } finally {
       await Promise.all([kuboClient.close(), peerClient?.close()]);
     }
@@ -143,13 +154,21 @@ export function createPinGuard(deps: PinGuardDeps) {
 
   const note = (cid: string) => whileRunning((all, from) => all.beforeChange(from, cid));
 
+  async function compare(all: UserPins, from: PinSources): Promise<void> {
+    if (wasSilent && deps.daemons().one('ipfs_cluster_service').view().mode === 'external')
+      await all.afterSilence(from);
+    wasSilent = false;
+    await all.reconcile(from);
+  }
+
   const rounds = createReconcileLoop({
     periodMs: roundMs,
     apartMs: roundMs,
     stretch: () => Math.min(periodsMax, 1 + Math.floor(listed / pinsPerPeriod)),
     run: async () => {
       const begunMs = deps.nowMs();
-      await whileRunning((all, from) => all.reconcile(from));
+      wasSilent ||= ownPeer() === null;
+      await whileRunning(compare);
       return deps.nowMs() - begunMs;
     },
     onFailure: (error) => {

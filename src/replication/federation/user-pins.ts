@@ -27,7 +27,8 @@ export interface PinSources {
   stateOf(cid: string): Promise<string>;
   readonly catalog: {
     all(): Promise<ReadonlySet<string>>;
-    has(cid: string): Promise<boolean>;
+    /** How long the catalog has had its pin of this CID; null if it has none. */
+    ageMs(cid: string): Promise<Ms | null>;
     /** Text that identifies the last removal of this CID, or null. */
     tombstone(cid: string): Promise<string | null>;
   };
@@ -47,7 +48,7 @@ const isIdle = (state: string): boolean => state === 'unpinned' || state === 're
 const isSame = (a: KuboPin, b: KuboPin): boolean => a.name === b.name && a.direct === b.direct;
 
 const isLive = async (from: PinSources, cid: string): Promise<boolean> =>
-  (await from.stateOf(cid)) !== 'unpinned' || from.catalog.has(cid);
+  (await from.stateOf(cid)) !== 'unpinned' || (await from.catalog.ageMs(cid)) !== null;
 
 export type UserPins = ReturnType<typeof createUserPins>;
 
@@ -59,6 +60,27 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
   const reported = new Set<string>();
   let startedMs = nowMs();
 
+  /** Whether kubo's pin is one that the peer made before its start, and has forgotten since. */
+  const isForgotten = async (from: PinSources, cid: string): Promise<boolean> =>
+    file.cluster.has(cid) && ((await from.catalog.ageMs(cid)) ?? 0) > nowMs() - startedMs;
+
+  /**
+   * A killed peer forgets its latest unpins. It then hears of them again, or the leader repeats
+   * them. So after a start or an announced change, a past removal may hit a user's pin once more.
+   */
+  function unsettle(cid: string): void {
+    restored.delete(cid);
+    const note = file.users.get(cid);
+    if (note?.settled) file.set(cid, { ...note, settled: null });
+  }
+
+  async function unsettleAll(from: PinSources): Promise<void> {
+    for (const [cid, { settled }] of [...file.users]) {
+      unsettle(cid);
+      if (settled !== null) await from.kubo.shield(cid);
+    }
+  }
+
   /**
    * Records who made a pin. The state is read before and after it, as it may change meanwhile.
    * A peer that lags also says `unpinned`, and still has the removal ahead. So a removal counts as
@@ -68,6 +90,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
     const before = await from.stateOf(cid);
     const pin = await from.kubo.find(cid);
     if (pin === null) return;
+    if (!isMarked(pin) && before === 'unpinned' && (await isForgotten(from, cid))) return;
     if (isMarked(pin) || (isIdle(before) && isIdle(await from.stateOf(cid)))) {
       const isPast = before === 'unpinned' && !isChanging;
       const tombstone = isPast ? await from.catalog.tombstone(cid) : null;
@@ -124,23 +147,30 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
     beforeStart: async (from: PinSources, ranBefore: boolean): Promise<void> => {
       startedMs = nowMs();
       const mirrored = await from.catalog.all();
+      await unsettleAll(from);
       const isClusters = (cid: string): boolean =>
         file.cluster.has(cid) ||
         nowMs() - (announced.get(cid) ?? Number.NEGATIVE_INFINITY) < announcedMsMax ||
         (ranBefore && !file.exists() && mirrored.has(cid));
       for (const [cid, pin] of await from.kubo.list()) {
         if (isMarked(pin) || (!file.users.has(cid) && !isClusters(cid)))
-          file.set(cid, { ...pin, settled: file.users.get(cid)?.settled ?? null });
+          file.set(cid, { ...pin, settled: null });
         else if (!file.users.has(cid)) file.set(cid, 'cluster');
         if (file.users.has(cid) && mirrored.has(cid)) await from.kubo.shield(cid);
       }
       await file.save();
+    },
+    /** For a peer that the operator runs, which may have restarted while it did not answer. */
+    afterSilence: async (from: PinSources): Promise<void> => {
+      startedMs = nowMs();
+      await unsettleAll(from);
     },
     /** Notes a user's pin of a CID that the leader is about to change in ipfs-cluster. */
     beforeChange: async (from: PinSources, cid: string): Promise<void> => {
       if ((await from.kubo.find(cid)) !== null) await classify(from, cid, true);
       else announced.set(cid, nowMs());
       if (!file.users.has(cid)) return;
+      unsettle(cid);
       await from.kubo.shield(cid);
       await file.save();
     },

@@ -22,7 +22,7 @@ function open() {
   const kubo = new Map<string, KuboPin>();
   const shields = new Set<string>();
   const failures: string[] = [];
-  const now = { state: 'unpinned', live: false, removals: 0, ms: 0, hasBlocks: true };
+  const now = { state: 'unpinned', live: false, removals: 0, ms: 0, pinnedMs: 0, hasBlocks: true };
   const from: PinSources = {
     kubo: {
       list: async () => new Map(kubo),
@@ -37,7 +37,7 @@ function open() {
     stateOf: async () => now.state,
     catalog: {
       all: async () => new Set(now.live ? ['x'] : []),
-      has: async () => now.live,
+      ageMs: async () => (now.live ? now.ms - now.pinnedMs : null),
       tombstone: async () => (now.live || now.removals === 0 ? null : `removal ${now.removals}`),
     },
   };
@@ -173,6 +173,48 @@ test.each([plain, { name: 'renamed', direct: false }])(
     expect(kubo.get('x')).toEqual(pin);
   },
 );
+
+test.each(['beforeChange', 'beforeStart', 'afterSilence'] as const)(
+  "a user's pin survives an unpin that a killed peer repeats, after %s",
+  async (warning) => {
+    const { kubo, shields, now, from, agent, cluster } = open();
+    const pins = agent();
+    kubo.set('x', plain);
+    await pins.beforeChange(from, 'x');
+    cluster('unpinned');
+    await pins.reconcile(from);
+    expect([kubo.get('x'), shields.size]).toEqual([plain, 0]);
+
+    now.state = warning === 'beforeChange' ? 'pinned' : 'unpinned';
+    if (warning === 'beforeChange') await pins.beforeChange(from, 'x');
+    else await pins[warning](from, true);
+    await pins.reconcile(from);
+    expect(shields).toContain('x');
+    Object.assign(now, { state: 'unpinned', ms: 600_000 });
+    kubo.delete('x');
+    await pins.reconcile(from);
+    expect([kubo.get('x'), shields.size]).toEqual([plain, 0]);
+  },
+);
+
+test.each([
+  ['that a killed peer has forgotten goes with the removal', 0, false],
+  ["that a user made just after ipfs-cluster's removal stays", 2000, true],
+])('a kubo pin %s', async (_, pinnedMs, isKept) => {
+  const { kubo, now, from, agent, cluster } = open();
+  const pins = agent();
+  cluster('pinned');
+  await pins.reconcile(from);
+  now.ms = 1000;
+  await pins.beforeStart(from, true);
+  Object.assign(now, { state: 'unpinned', ms: 3000, pinnedMs });
+  await pins.beforeChange(from, 'x');
+  cluster('pinned');
+  await pins.beforeChange(from, 'x');
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(isKept);
+});
 
 test('a failed restore is reported once and tried again', async () => {
   const { kubo, now, failures, from, agent, cluster } = open();
