@@ -14,6 +14,7 @@ interface Target {
 const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
 const leases = 'test/unit/replication/holder/leases.test.ts';
+const sharedPinset = 'test/unit/replication/federation/shared-pinset.test.ts';
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
@@ -37,6 +38,16 @@ export const targets: readonly Target[] = [
     file: 'src/content/stores/block-store.ts',
     only: /busy:|heldRows|heldCount|uncountHold\(|deleting\.|rows\.add|(insert|delete)Holds?\.run/,
     tests: [collection, blockStore],
+  },
+  { file: 'src/replication/adoption/removal-rules.ts', tests: [sharedPinset] },
+  {
+    file: 'src/replication/federation/missing-pins.ts',
+    tests: [sharedPinset],
+    reasons: {
+      'without if (asked.length === 0) return gone;': 'It only saves an empty request.',
+      'without if (missing.length === 0) return { forgotten: [], waiting: 0 };':
+        'It only saves a look at the process.',
+    },
   },
   {
     file: 'src/content/pins/orphan-blocks.ts',

@@ -100,6 +100,7 @@ export function createServices(context: Context): Services {
       car: (cid) => joined(services.content).engine.car(cid),
       verify: (peer, cid) => joined(services.replication).upkeep(peer, { type: 'verify', cid }),
       copiesOf: async (cid) => (await joined(services.replication).pin(cid)).copies,
+      audit: (change) => services.access.audit.record(change),
     }),
     access: createAccessServices({
       ...commonOf(context),

@@ -26,6 +26,9 @@ interface Entry {
   readonly peers: readonly string[] | null;
 }
 
+/** `unpinned`: an unpin was seen, but as one of too many. `missing`: none was seen. */
+export type HeldReason = 'unpinned' | 'missing';
+
 export interface ClusterPinRow {
   readonly entries: readonly Entry[];
   /** Null for an entry that has no pin here, such as a shard. */
@@ -36,9 +39,13 @@ export interface ClusterPinRow {
   readonly isOwn: boolean;
   /** The pin's id in ipfs-cluster's Pinning Service API, if that may have made the pin. */
   readonly requestId?: string;
+  /** The version of our pin for which their entry was written. @default the row's own version */
+  readonly pinVersion?: LogIndex;
+  /** They no longer list the pin, and the operator decides whether it goes. */
+  readonly held?: HeldReason;
 }
 
-const rows = defineRow(`${reservedPrefix}cluster-pin/`, anyValue<ClusterPinRow>());
+export const clusterPinRows = defineRow(`${reservedPrefix}cluster-pin/`, anyValue<ClusterPinRow>());
 
 export interface SharedPin {
   readonly cid: CidText;
@@ -56,7 +63,7 @@ export const clusterPinsGet = defineQuery(
   (db, { cids }): SharedPin[] =>
     cids.map((cid) => {
       const pin = pinsGet(db, { cid });
-      const row = readRow(db, rows, cid);
+      const row = readRow(db, clusterPinRows, cid);
       return {
         cid,
         pin,
@@ -73,8 +80,9 @@ export const clusterPinsGet = defineQuery(
 export const clusterPinsList = defineQuery(
   z.object({ after: z.string().nullable(), limit: z.int().min(1).max(pageLimitMax) }),
   (db, { after, limit }) => {
-    const page = indexKeys(db, { ...rows.range, after: after && rows.at(after).key, limit });
-    const cids = page.keys.map(rows.idOf);
+    const { range, at, idOf } = clusterPinRows;
+    const page = indexKeys(db, { ...range, after: after && at(after).key, limit });
+    const cids = page.keys.map(idOf);
     return { cids, next: page.next === null ? null : (cids.at(-1) ?? null) };
   },
 );
@@ -83,4 +91,4 @@ export const clusterPinsList = defineQuery(
 export const writeRow = (
   { cid, rowVersion }: SharedPin,
   row: ClusterPinRow | null,
-): SimpleCommand => rows.write(cid, row, rowVersion);
+): SimpleCommand => clusterPinRows.write(cid, row, rowVersion);

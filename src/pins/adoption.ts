@@ -10,12 +10,12 @@ import { AgentError } from '../base/error.ts';
 import { type SharedPin, writeRow } from '../catalog/cluster-pins.ts';
 import { commit, type Plan, type Propose } from '../node/replica/commit.ts';
 import { removalsAllowed } from '../node/replica/unpin-guard.ts';
+import { batchCommandsOf, intakeOf } from '../replication/adoption/intake.ts';
 import {
-  batchCommandsOf,
   followsRemoval,
-  intakeOf,
   sharedPinRemoval,
-} from '../replication/adoption/intake.ts';
+  wasShared,
+} from '../replication/adoption/removal-rules.ts';
 import { listeningAt } from '../replication/adoption/state.ts';
 import { ourCidOf } from '../replication/adoption/their-pins.ts';
 import {
@@ -121,16 +121,27 @@ async function matched(
   return { peers: withNodes, isFinishing: false };
 }
 
+const otherPinset =
+  'with the engine ipfs-cluster, adopt takes only a peer of the cluster that the agents use, and ' +
+  'this peer knows none of theirs. To copy its pins, run: ipfs-cluster-ctl --enc=json pin ls | ' +
+  'bellwether pin import -';
+
 export async function matchPeers(deps: PinDeps, peers: readonly TheirPeer[], isDryRun: boolean) {
   const isShared = await sharesPinset(deps);
+  const ids = new Set(peers.map(({ id }) => id));
+  const federation = (await deps.query('federation.get', {}, fresh)).value;
+  const isFederation = federation.peers.some(({ peerId }) => ids.has(peerId));
+  // A pin has one row, and with this engine the rows record the pinset of the agents' peers.
+  if (isShared && !isFederation) throw new AgentError('conflict', otherPinset);
   return commit(proposerFor(deps), async () => {
     const old = await stateOf(deps);
+    const isNewSource = !isFederation && !old?.peers.some(({ id }) => ids.has(id));
     const state = await matched(deps, peers, old);
     // With one pinset no hand-over follows, so rebalancing must not wait for one.
     const recorded = isShared ? [] : [adoptionState.put('', state, old?.version ?? 0)];
     return {
       commands: isDryRun ? [] : [...recorded, takeOver.put('', {})],
-      result: (index) => shown(deps, state, index ?? -1),
+      result: async (index) => ({ ...(await shown(deps, state, index ?? -1)), isNewSource }),
     };
   });
 }
@@ -181,8 +192,15 @@ export async function takePins(deps: PinDeps, body: TheirPins) {
 function requestOf(known: SharedPin, nowMs: Ms): AdoptedRequest[] {
   const { pin, row } = known;
   if (pin === null || row?.requestId === undefined) return [];
-  return [{ id: row.requestId, pin, ownsPin: followsRemoval(known, nowMs) && !row.isOwn }];
+  const ownsPin = wasShared(known, nowMs) && !known.isNeeded && !row.isOwn;
+  return [{ id: row.requestId, pin, ownsPin }];
 }
+
+const removalOf = ({ cid, pin, row }: SharedPin) => ({
+  cid,
+  name: pin?.name ?? '',
+  wasUnpinned: row?.held === 'unpinned',
+});
 
 export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
   const total = await pinCountOf(deps, fresh);
@@ -197,6 +215,7 @@ export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
       if (!body.keep && followsRemoval(known, nowMs) && (isShared || !known.row?.isOwn))
         return {
           result: 'removed',
+          removal: removalOf(known),
           commands: sharedPinRemoval(known, body.confirmMany ? null : total),
         };
       const request = requests.get(known.cid) ?? [];
@@ -212,6 +231,7 @@ export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
     kept: count('kept'),
     requests: decided.filter(({ isRequest }) => isRequest).length,
     allowed: removalsAllowed(total),
+    pins: decided.flatMap(({ removal }) => removal ?? []),
   };
 }
 

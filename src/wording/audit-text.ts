@@ -97,7 +97,7 @@ const changes: Readonly<Record<string, string>> = {
   'POST /v1/daemons/{daemon}/renew': 'Renew the chain store of {daemon}[ on {node}]',
   'POST /v1/adoption/peers': 'Adopt the peers of an ipfs-cluster',
   'POST /v1/adoption/pins': 'Adopt pins of an ipfs-cluster',
-  'POST /v1/adoption/removals': 'Adopt removals of an ipfs-cluster',
+  'POST /v1/adoption/removals': 'Adopt removals of an ipfs-cluster[: {subjects}]',
   'POST /v1/adoption/finish': 'Finish the adoption of an ipfs-cluster',
 
   'POST /pinning/pins': 'Make a pinning request[ for {subjects}]',

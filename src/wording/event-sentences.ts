@@ -290,6 +290,14 @@ export const sentences: { readonly [Type in keyof EventData]: Sentence<EventData
   'mirror-recovered': good(() => 'Pins are passed to ipfs-cluster again'),
   'cluster-pin': plain(({ self, pin }) => `${self} pinned ${pin} in ipfs-cluster`),
   'cluster-unpin': plain(({ self, pin }) => `${self} unpinned ${pin} in ipfs-cluster`),
+  'cluster-unpin-followed': plain(
+    ({ self, pin, name }) => `${self} removed the pin ${name ? `"${name}"` : pin}`,
+    () => 'it was unpinned in ipfs-cluster',
+  ),
+  'cluster-pin-restored': warn(
+    ({ self, pin }) => `${self} pinned ${pin} in ipfs-cluster again`,
+    () => 'ipfs-cluster lacked it, but was not seen to unpin it, or it is still needed here',
+  ),
   'cluster-refill': plain(({ self, pin }) => `${self} asked ipfs-cluster to fetch ${pin} again`),
   'kubo-pin-restored': good(({ self, pin }) => `${self} pinned ${pin} in its kubo again`),
 

@@ -628,6 +628,19 @@ export type AgentEvent = {
       };
     }
   | {
+      type: 'cluster-unpin-followed';
+      data: {
+        cid: string;
+        name: string;
+      };
+    }
+  | {
+      type: 'cluster-pin-restored';
+      data: {
+        cid: string;
+      };
+    }
+  | {
       type: 'cluster-refill';
       data: {
         cid: string;
@@ -4788,6 +4801,8 @@ export interface CompatClusterConfigCreation {
 export interface Adoption {
   peers: AdoptionPeer[];
   isFinishing: boolean;
+  /** In answer to new peers: none of them is of the cluster that was last read */
+  isNewSource?: boolean;
 }
 export interface AdoptionPeer {
   id: string;
@@ -4820,12 +4835,18 @@ export interface AdoptedCids {
 }
 export interface AdoptedRemovals {
   removed: number;
-  /** Pins that stay, because they were made here or are needed */
+  /** Pins that stay, because they were made or changed here, or are needed */
   kept: number;
   /** Pins that have become pinning requests, at the end of an adoption */
   requests: number;
   /** The removals that need no confirmation */
   allowed: number;
+  /** The removed pins, and whether an agent saw ipfs-cluster unpin each */
+  pins?: {
+    cid: string;
+    name: string;
+    wasUnpinned: boolean;
+  }[];
 }
 export interface KuboLeftovers {
   /** False if the node stores its copies itself */

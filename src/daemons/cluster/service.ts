@@ -4,7 +4,7 @@
  * environment at every start, so a restart applies any change. Its pinning API is moved off the
  * follower's port.
  */
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { listenAddresses } from '../../base/tcp-address.ts';
 import { plural } from '../../base/words.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
@@ -29,6 +29,7 @@ import {
 import { checkServiceHome } from './ownership.ts';
 import { createPinProbe } from './pin-probe.ts';
 import { askId, countsOf, ownPins, pinProblems } from './rest.ts';
+import { isServiceCommand } from './service-process.ts';
 import { metricTtl, rebroadcast } from './template.ts';
 
 export interface ClusterServiceDeps {
@@ -132,8 +133,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     checkMsMax: 5000,
     // The service's answers depend on kubo, so a hung kubo must be detected first.
     timeouts: { silentMs: 15_000 },
-    matches: ([program = '', ...args]) =>
-      basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
+    matches: isServiceCommand,
     prepare,
     ignoredSettings,
     endpoint: apiOf,

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import { federationName } from '../../daemons/cluster/federation.ts';
 import { createForeignPeers } from '../../daemons/cluster/foreign-peers.ts';
 import {
@@ -20,6 +21,7 @@ import type { ConfigFile } from '../../daemons/edited-options.ts';
 import { createDaemons, type Daemons } from '../../daemons/local-daemons.ts';
 import type { HealthWatch } from '../../health/api.ts';
 import { askPeerId } from '../../mesh/ask-peer-id.ts';
+import type { AuditLog } from '../../node/access/api.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { DataFolder } from '../../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../../node/trust/network-key-ring.ts';
@@ -50,6 +52,7 @@ export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
   /** Has a holder hash every block of its copy. */
   readonly verify: (node: PeerId, cid: CidText) => Promise<unknown>;
+  readonly audit: AuditLog['record'];
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -80,6 +83,19 @@ function templateUrlOf(statusUrl: string | null, token: string): string {
   url.username = 'bellwether';
   url.password = token;
   return url.href;
+}
+
+/** In the audit log it reads like a removal that `adopt` has requested. */
+function recordFollowedUnpin({ audit, event }: DaemonServicesDeps, { cid, name }: PinRecord): void {
+  event('cluster-unpin-followed', { cid, name });
+  audit({
+    token: { id: 'ipfs-cluster', name: null, scope: 'write' },
+    method: 'POST',
+    path: '/v1/adoption/removals',
+    subjects: name === '' ? [cid] : [name, cid],
+    status: 200,
+    address: null,
+  });
 }
 
 export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
@@ -143,13 +159,17 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const leftovers = createLeftovers({ node, engine, daemons: () => daemons });
   const { goneElsewhere } = peerPinsets;
   const service = config.daemons.ipfs_cluster_service;
-  const isForeign = service?.mode === 'external' || service?.takeOver === true;
+  const isExternal = service?.mode === 'external';
+  const shared = {
+    copiesDefault: config.replication,
+    goneElsewhere,
+    isExternal,
+    isForeign: isExternal || service?.takeOver === true,
+    onRemoved: (pin: PinRecord) => recordFollowedUnpin(deps, pin),
+  };
   const mirror = createMirror({
     ...common,
-    shared:
-      engine === 'ipfs-cluster'
-        ? { copiesDefault: config.replication, goneElsewhere, isForeign }
-        : undefined,
+    shared: engine === 'ipfs-cluster' ? shared : undefined,
     nowMs,
     wallMs: () => clock.wallMs(),
     daemons: () => daemons,

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { present } from '../../base/assert.ts';
-import type { Ms, PeerId, Term } from '../../base/brand.ts';
+import type { LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import {
   type ClusterPinRow,
   type SharedPin,
@@ -21,6 +21,7 @@ import type { Command, SimpleCommand } from '../../wire/command.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
+import { entryVersionOf, hasLatestEntry, isNewer } from './removal-rules.ts';
 import {
   adoptedPolicyOf,
   digestsOf,
@@ -51,10 +52,6 @@ export interface IntakeContext {
   readonly term: Term;
   readonly nowMs: Ms;
 }
-
-/** Whether the pin was made after the row, so that the row speaks of an earlier one. */
-const isNewer = ({ pin, rowVersion }: SharedPin): boolean =>
-  pin !== null && pin.createdIndex > rowVersion;
 
 export const rowOf = (listed: readonly TheirPin[], known: SharedPin): ClusterPinRow => {
   const primary = present(primaryOf(listed), 'an entry');
@@ -99,13 +96,19 @@ function merged(ours: PinRecord, theirs: PinPolicy, changed: readonly string[]):
   };
 }
 
-/** `listed` are their entries for the pin `known.cid`; there is at least one. */
+/**
+ * `listed` are their entries for the pin `known.cid`; there is at least one. `writtenFor` is the
+ * version of our pin for which the mirror has just made one of them.
+ */
 export function intakeOf(
   listed: readonly TheirPin[],
   known: SharedPin,
   context: IntakeContext,
+  writtenFor: LogIndex = 0,
 ): Intake {
-  const { cid, pin, row: old } = known;
+  const { cid, pin } = known;
+  const old = known.row && { ...known.row, pinVersion: entryVersionOf(known) };
+  const pinVersion = Math.max(entryVersionOf(known), writtenFor);
   const whole = listed.filter((each) => !isPart(each));
   const primary = primaryOf(whole);
   const result = (
@@ -116,8 +119,11 @@ export function intakeOf(
   ): Intake => {
     // The row must not stay older than its pin.
     const isBehind = outcome === 'new' || isNewer(known);
-    const isSame = row === null || (!isBehind && isDeepStrictEqual(row, old));
-    return { outcome, commands: isSame ? commands : [...commands, writeRow(known, row)], notes };
+    // A pin that takes its new version from their entry shares that version with the row.
+    const isFromEntry = outcome === 'new' || (outcome === 'changed' && hasLatestEntry(known));
+    const next = row === null || isFromEntry ? row : { ...row, pinVersion };
+    const isSame = next === null || (!isBehind && isDeepStrictEqual(next, old));
+    return { outcome, commands: isSame ? commands : [...commands, writeRow(known, next)], notes };
   };
   const entries = entriesOf(listed);
   const bare = { entries, digests: null, writtenAtMs: 0, isOwn: false };
@@ -150,21 +156,6 @@ export function intakeOf(
   const wanted = isFirst ? union(pin, policy) : merged(pin, policy, changed);
   if (isDeepStrictEqual(wanted, merged(pin, policy, []))) return result('same', row);
   return result('changed', row, [pinPut(cid, wanted, { expectedVersion: pin.version })], notes);
-}
-
-/** Whether our pin goes now that they no longer list it. An expired one goes by itself. */
-export const followsRemoval = (known: SharedPin, nowMs: Ms): boolean =>
-  known.pin !== null &&
-  known.row?.digests != null &&
-  !known.isNeeded &&
-  !isNewer(known) &&
-  (known.pin.expiresAtMs ?? Infinity) > nowMs;
-
-/** `ofPins` makes the leader's guard count the removal. */
-export function sharedPinRemoval(known: SharedPin, ofPins: number | null): SimpleCommand[] {
-  const expectedVersion = present(known.pin, 'the pin to remove').version;
-  const counted = ofPins === null ? {} : { ofPins };
-  return [{ type: 'pin.rm', cid: known.cid, expectedVersion, ...counted }, writeRow(known, null)];
 }
 
 const batchCommandsMax = 900;

@@ -6,9 +6,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import {
   allocatablePeers,
   allocation,
@@ -28,6 +29,7 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { EmitEvent } from '../../wire/event.ts';
+import { writtenAtMsOf } from '../adoption/their-pins.ts';
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
 import { dropsPeer, isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
@@ -37,6 +39,7 @@ const changeMsMax: Ms = 30_000;
 /** How long an import may make no progress. Its total time is not limited. */
 const importSilentMsMax: Ms = 600_000;
 const broughtMax = 10_000;
+const addedMax = 10_000;
 
 export type MirrorNode = Pick<Node, 'self' | 'stores' | 'directory' | 'replica'>;
 
@@ -56,6 +59,8 @@ export interface MirrorChangesDeps {
   readonly announceChange: (cid: string) => Promise<void>;
   readonly capacity: Pick<MirrorCapacity, 'lacking'>;
   readonly proofs: Pick<CopyProofs, 'prove'>;
+  /** Gets each entry that is read from the service. */
+  readonly onEntry?: ((entry: ClusterAllocation) => void) | undefined;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
 }
@@ -74,15 +79,18 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   const mayChange = async (node: Pick<Node, 'stores' | 'replica'>): Promise<boolean> =>
     !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
 
-  const readPin = ({ client }: Target, cid: string): Promise<ClusterAllocation | null> =>
-    ask((signal) => allocation(client, cid, signal));
+  async function readPin({ client }: Target, cid: string): Promise<ClusterAllocation | null> {
+    const entry = await ask((signal) => allocation(client, cid, signal));
+    if (entry !== null) deps.onEntry?.(entry);
+    return entry;
+  }
 
-  async function post(to: Target, wanted: Wanted): Promise<boolean> {
+  /** Returns the entry that it has written, if any. */
+  async function post(to: Target, wanted: Wanted): Promise<ClusterAllocation | null> {
     const { client, node } = to;
     const now = await readPin(to, wanted.cid);
-    if ((now !== null && !isOurs(now)) || !(await mayChange(node))) return false;
-    await ask((signal) => pin(client, wanted, signal));
-    return true;
+    if ((now !== null && !isOurs(now)) || !(await mayChange(node))) return null;
+    return ask((signal) => pin(client, wanted, signal));
   }
 
   const emitPinned = ({ cid, min, peers }: Wanted): void =>
@@ -92,11 +100,12 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   async function newest(
     { stores, directory }: Pick<Node, 'stores' | 'directory'>,
     cid: string,
-  ): Promise<Wanted | null> {
+  ): Promise<(Wanted & Pick<PinRecord, 'version'>) | null> {
     const { value } = await stores.catalog.query('pins.get', { cid });
     const record = deps.record();
     if (value === null || record === null) return null;
-    return wantedOf(value, record, directory.isMember);
+    const wanted = wantedOf(value, record, directory.isMember);
+    return wanted && { ...wanted, version: value.version };
   }
 
   const isProved = ({ node }: Target, cid: CidText): Promise<boolean> =>
@@ -139,6 +148,14 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     brought.set(cid, true);
   }
 
+  const added = new LRUCache<string, { version: LogIndex; writtenAtMs: Ms }>({ max: addedMax });
+
+  /** The version of our pin for which `add` has lately made this entry; 0 if it has not. */
+  function addedFor(entry: ClusterAllocation): LogIndex {
+    const known = added.get(entry.cid);
+    return known?.writtenAtMs === writtenAtMsOf(entry) ? known.version : 0;
+  }
+
   /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */
   async function add(to: Target, cid: CidText): Promise<void> {
     // The pin may have been added after the list was read.
@@ -155,9 +172,32 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const first =
       length < wanted.peers.length ? { ...wanted, min: length, max: length, peers } : wanted;
     if (isNowhere(first)) return;
-    const isDone = await post(to, first);
+    const written = await post(to, first);
     brought.delete(cid);
-    if (isDone) emitPinned(first);
+    if (written === null) return;
+    added.set(cid, { version: wanted.version, writtenAtMs: writtenAtMsOf(written) });
+    emitPinned(first);
+  }
+
+  /**
+   * Makes a shared entry again that the service has lost, on those of `wanted` that it can
+   * allocate. Returns the entry as the service has it then, or null if it can't be made now.
+   */
+  async function pinAgain(
+    to: Target,
+    wanted: readonly string[],
+    entryOn: (peers: readonly string[]) => ClusterAllocation,
+  ): Promise<ClusterAllocation | null> {
+    const { client, node } = to;
+    const peers = await allocatable(to, wanted);
+    if (peers.length === 0 && wanted.length > 0) return null;
+    const entry = entryOn(peers);
+    await deps.announceChange(entry.cid);
+    if ((await readPin(to, entry.cid)) !== null || !(await mayChange(node))) return null;
+    // The service would give a new pin as many peers as its maximum allows.
+    if (peers.length > 0)
+      await ask((signal) => repin(client, movingPin(entry, peers.length), peers, signal));
+    return ask((signal) => repin(client, entry, peers, signal));
   }
 
   /** Leaves the pin on exactly these peers, marked as moving. Returns whether it did. */
@@ -278,6 +318,8 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     isPaused,
     readPin,
     add,
+    addedFor,
+    pinAgain,
     move,
     remove,
     withdraw,

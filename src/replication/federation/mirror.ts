@@ -12,6 +12,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
+import { createServiceProcess } from '../../daemons/cluster/service-process.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -31,6 +32,7 @@ import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope
 import { isNowhere, matches, narrows, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
+import { createSightings } from './sightings.ts';
 
 const roundMs: Ms = 3000;
 const listSilentMsMax: Ms = 60_000;
@@ -42,13 +44,16 @@ const triedMax = 10_000;
 const leftOutMax = 100_000;
 
 export interface MirrorDeps
-  extends Omit<MirrorChangesDeps, 'capacity' | 'proofs'>,
+  extends Omit<MirrorChangesDeps, 'capacity' | 'proofs' | 'onEntry'>,
     ArrivalsDeps,
     MirrorCapacityDeps,
     Pick<CopyProofsDeps, 'verify'> {
   /** Set if both sides have one pinset. */
   readonly shared?:
-    | Pick<SharedPinsetDeps, 'copiesDefault' | 'goneElsewhere' | 'isForeign'>
+    | Pick<
+        SharedPinsetDeps,
+        'copiesDefault' | 'goneElsewhere' | 'isForeign' | 'isExternal' | 'onRemoved'
+      >
     | undefined;
   readonly node: () => MirrorNode | null;
   readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
@@ -97,8 +102,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
       scope.include(cid);
     },
   });
-  const change = createMirrorChanges({ ...deps, capacity, proofs }, stop);
-  const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change, proofs });
+  const serviceView = () => deps.daemons().one('ipfs_cluster_service').view();
+  const sightings =
+    deps.shared && createSightings(createServiceProcess(serviceView, deps.nowMs), deps.nowMs);
+  const onEntry = sightings?.note;
+  const change = createMirrorChanges({ ...deps, capacity, proofs, onEntry }, stop);
+  const shared =
+    sightings && createSharedPinset({ ...deps, ...deps.shared, change, proofs, sightings });
   const arrivals = createArrivals(deps);
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
@@ -125,8 +135,9 @@ export function createMirror(deps: MirrorDeps): Mirror {
   async function currentPinset(to: Target): Promise<ServicePinset> {
     const begunMs = deps.nowMs();
     if (pinset !== null && pinset.size() >= windowPins && begunMs < listAtMs) return pinset;
+    await sightings?.beginList();
     const list = (signal: AbortSignal, goesOn: () => void) =>
-      readServicePinset(to.client, signal, goesOn);
+      readServicePinset(to.client, signal, goesOn, onEntry);
     const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
     pinset?.close();
     pinset = read;
@@ -208,7 +219,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     };
     const cids = window.pins.map(({ cid }) => cid);
     const absent = absentOf(total, there);
-    const unknown = await pins.compare({ to, record, there, cids, total, absent, mayChange });
+    const round = { to, record, there, cids, total, absent, mayChange };
+    const { unknown, lacking } = await pins.compare(round);
     for (const pin of unknown) {
       const wanted = wantedOf(pin, record, node.directory.isMember);
       if (wanted === null || !mayChange(pin.cid)) continue;
@@ -218,7 +230,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     if (changes > 0) rounds.trigger();
     const removalsHeld = pins.held();
     const queued = window.isWhole
-      ? unknown.length
+      ? unknown.length + lacking
       : Math.max(0, absentOf(total, there) - removalsHeld);
     return { state: 'mirroring', code: null, detail: null, pins: total, queued, removalsHeld };
   }
@@ -361,10 +373,11 @@ export function createMirror(deps: MirrorDeps): Mirror {
       await service?.client.close();
       pinset?.close();
       pinset = null;
+      sightings?.close();
     },
     state: () => {
       // A round may wait long for the list. The daemon's probe shows a failure sooner.
-      const wrong = deps.daemons().one('ipfs_cluster_service').view().checkError;
+      const wrong = serviceView().checkError;
       if (state.state !== 'mirroring' || wrong === null) return state;
       return { ...state, state: 'queued', code: 'service-unreachable', detail: wrong };
     },

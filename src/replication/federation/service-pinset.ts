@@ -31,6 +31,7 @@ export async function readServicePinset(
   client: DaemonClient,
   signal: AbortSignal,
   onPart: () => void,
+  onEntry?: (pin: ClusterAllocation) => void,
 ): Promise<ServicePinset> {
   const db = new DatabaseSync('');
   db.exec(`PRAGMA journal_mode = OFF; PRAGMA cache_size = -4000; BEGIN;
@@ -62,6 +63,7 @@ export async function readServicePinset(
 
   try {
     await eachAllocation(client, { signal, onPart }, (pin) => {
+      onEntry?.(pin);
       if (!isPlaceholder(pin.cid)) set(pin.cid, pin);
       else if (placeholders.length < placeholdersMax) placeholders.push(pin.cid);
     });

@@ -3,29 +3,23 @@
  * users changed is taken in first (adoption/intake.ts), and what still differs is written to them.
  * Our leader places the copies.
  *
- * A peer that lags or has lost its state also lacks pins. So a missing pin counts as removed only
- * if most peers have answered, none of them has it, and the guard on many removals allows it.
+ * A pin that is made or changed here gets a new entry there, even if an equal one is listed. That
+ * one may have been unpinned on another peer, and a new entry outlasts the unpin of an old one.
+ * missing-pins.ts decides about the pins that they had and now lack.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
 import { type SharedPin, writeRow } from '../../catalog/cluster-pins.ts';
-import { givenLabel } from '../../catalog/given-cid.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
-import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
+import { isMoving, isOurs, markName } from '../../daemons/cluster/rest.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import {
-  batchCommandsOf,
-  followsRemoval,
-  intakeOf,
-  rowOf,
-  sharedPinRemoval,
-} from '../adoption/intake.ts';
+import type { EmitEvent } from '../../wire/event.ts';
+import { batchCommandsOf, intakeOf, rowOf } from '../adoption/intake.ts';
+import { hasLatestEntry, spellingsOf, wasShared } from '../adoption/removal-rules.ts';
 import {
   digestsOf,
   everywhere,
@@ -39,29 +33,22 @@ import {
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorChanges, Target } from './mirror-changes.ts';
 import { isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { createMissingPins, type MissingPinsDeps } from './missing-pins.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
 const pageSize = 1000;
 const rowsPerRound = 100;
 const proposeMsMax: Ms = 30_000;
-/** The pause after the guard has refused removals. */
-const refusedMs: Ms = 60_000;
-/** A round's removals share one log entry, so the unpin guard accepts all or none. */
-const removalsMax = 400;
-const heldMax = 100_000;
 /** An unknown pin of this age was not added just now. A service has brought it along. */
 const broughtMsMin: Ms = 3_600_000;
 
-export interface SharedPinsetDeps {
+export interface SharedPinsetDeps extends MissingPinsDeps {
   readonly change: MirrorChanges;
   readonly proofs: Pick<CopyProofs, 'isDue'>;
   /** This node's service is external or was taken over, so the agents did not found its pinset. */
   readonly isForeign: boolean;
   readonly copiesDefault: Copies;
-  readonly nowMs: () => Ms;
-  readonly wallMs: () => Ms;
-  /** The CIDs that the other peers lack too. None if too few of them answer. */
-  readonly goneElsewhere: (cids: readonly string[]) => Promise<ReadonlySet<string>>;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -78,11 +65,37 @@ export interface Round {
   readonly mayChange: (cid: CidText) => boolean;
 }
 
+export interface Compared {
+  /** The pins that they have never had, for the mirror to add. */
+  readonly unknown: readonly PinRecord[];
+  /** How many pins they had and still lack, apart from the held removals. */
+  readonly lacking: number;
+}
+
 interface Goal {
   /** ipfs-cluster's pin as it is to be. */
   readonly shown: TheirPin;
   /** The allocation to give it; null to leave the one that it has. */
   readonly move: Wanted | null;
+}
+
+/** The service would reallocate a pin whose peers are outside its factors. */
+function factorsOf(pin: PinRecord, wanted: Wanted): Copies {
+  if (wanted.max === everywhere) return wanted;
+  const { length } = wanted.peers;
+  return { min: Math.min(pin.min, length), max: Math.max(pin.max, length) };
+}
+
+/** Of two lost entries, a user's is the one under the other version of the CID. */
+function entryAgainOf(known: SharedPin, pin: PinRecord, factors: Copies): TheirPin {
+  const spellings = spellingsOf(known);
+  const cid = spellings.find((each) => each !== pin.cid) ?? pin.cid;
+  const isDirect = known.row?.entries.some((each) => each.cid === cid && each.direct);
+  const mode = isDirect ? 'direct' : 'recursive';
+  const copies = { replication_factor_min: 0, replication_factor_max: 0, allocations: null };
+  const entry = withPolicy({ cid, name: '', mode, ...copies }, pin, factors);
+  const isMirrors = known.row?.isOwn === true && cid === pin.cid;
+  return isMirrors ? { ...entry, metadata: { ...entry.metadata, [markName]: 'pin' } } : entry;
 }
 
 function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, hasStranger: boolean): Goal {
@@ -93,27 +106,25 @@ function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, hasStranger: b
   // A pin can't be allocated to no peer, so a user's own stays where it is.
   const kept = { min: theirs.replication_factor_min, max: theirs.replication_factor_max };
   if (isNowhere(wanted)) return { shown: withPolicy(theirs, pin, kept), move: null };
-  // The service would reallocate a pin whose peers are outside its factors.
-  const { length } = wanted.peers;
-  const copies = { min: Math.min(pin.min, length), max: Math.max(pin.max, length) };
   const move = isDeepStrictEqual(have, wanted.peers) ? null : wanted;
-  return { shown: withPolicy(theirs, pin, copies), move };
+  return { shown: withPolicy(theirs, pin, factorsOf(pin, wanted)), move };
 }
 
 export function createSharedPinset(deps: SharedPinsetDeps) {
   const { change } = deps;
-  /** Pins that they have removed and we keep. */
-  const held = new Set<CidText>();
-  let refusedUntilMs: Ms = 0;
+  const missingPins = createMissingPins(deps);
   let rowsAfter: string | null = null;
 
+  /** Returns whether all groups were committed. */
   async function commit({ node }: Target, groups: readonly (readonly SimpleCommand[])[]) {
+    let isDone = true;
     for (const batch of batchCommandsOf(groups)) {
-      if (node.replica.mayAct() === null) return;
+      if (node.replica.mayAct() === null) return false;
       const how = { idempotency: null, timeoutMs: proposeMsMax };
       // After a conflict, the next round compares these pins again.
-      await node.replica.proposer.propose(batch, how);
+      if (!(await node.replica.proposer.propose(batch, how)).ok) isDone = false;
     }
+    return isDone;
   }
 
   /** The list may be old. Returns whether these entries are still as it has them. */
@@ -144,6 +155,15 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     return [];
   }
 
+  /** Reading the entry back is a sighting, so its unpin is followed even before the next list. */
+  async function noteWritten(round: Round, known: SharedPin, written: TheirPin) {
+    round.there.set(written.cid, written);
+    await change.readPin(round.to, written.cid);
+    const { version } = present(known.pin, 'the pin that was written');
+    const row = rowOf(round.there.entries(known.cid), known);
+    return [writeRow(known, { ...row, pinVersion: version })];
+  }
+
   async function push(round: Round, known: SharedPin, pin: PinRecord): Promise<SimpleCommand[]> {
     const { to, there, record } = round;
     const listed = there.entries(known.cid).filter((each) => !isPart(each));
@@ -157,7 +177,8 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     if (isNowhere(wanted) && isOurs(theirs) && !hasStranger) return withdraw(round, known, theirs);
     const { shown, move } = goalOf(pin, wanted, theirs, hasStranger);
     if (move !== null && narrows(theirs, move.peers) && !deps.proofs.isDue(pin.cid)) return [];
-    const isSame = isDeepStrictEqual(digestsOf(shown), digestsOf(theirs)) && !isMoving(theirs);
+    const isLatest = (known.isNeeded || hasLatestEntry(known)) && !isMoving(theirs);
+    const isSame = isLatest && isDeepStrictEqual(digestsOf(shown), digestsOf(theirs));
     const twin = listed.find((each) => each !== theirs && isOurs(each));
     if ((isSame && move === null && twin === undefined) || !round.mayChange(known.cid)) return [];
     if (!(await isCurrent(round, known.cid, []))) return [];
@@ -167,9 +188,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
       return [];
     }
     const written = await change.rewrite(to, theirs, shown, move);
-    if (written === null) return [];
-    there.set(written.cid, written);
-    return [writeRow(known, rowOf(there.entries(known.cid), known))];
+    return written === null ? [] : noteWritten(round, known, written);
   }
 
   async function unpin(round: Round, known: SharedPin): Promise<SimpleCommand[]> {
@@ -183,36 +202,46 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     return known.row === null ? [] : [writeRow(known, null)];
   }
 
-  async function followRemovals(round: Round, missing: readonly SharedPin[]): Promise<void> {
-    const { to, there, total } = round;
-    for (const { cid } of missing) if (held.size < heldMax) held.add(cid);
-    const isEmptied = there.size() === 0 && missing.length > 1;
-    const isMany = Math.max(held.size, round.absent) > removalsAllowed(total);
-    if (missing.length === 0 || isEmptied || isMany || deps.nowMs() < refusedUntilMs) return;
-    const spellingsOf = ({ cid, row, pin }: SharedPin): string[] =>
-      row?.entries.length
-        ? row.entries.map((entry) => entry.cid)
-        : [pin?.labels[givenLabel] ?? cid];
-    const asked = missing.slice(0, removalsMax);
-    const gone = await deps.goneElsewhere(asked.flatMap(spellingsOf));
-    const removed: SharedPin[] = [];
-    for (const known of asked)
-      if (spellingsOf(known).every((cid) => gone.has(cid)))
-        if (await isCurrent(round, known.cid, spellingsOf(known))) removed.push(known);
-    try {
-      await commit(
-        to,
-        removed.map((known) => sharedPinRemoval(known, total)),
-      );
-      for (const { cid } of removed) held.delete(cid);
-    } catch (thrown) {
-      if (asAgentError(thrown).code !== 'needs-confirmation') throw thrown;
-      refusedUntilMs = deps.nowMs() + refusedMs;
-    }
+  /** Gives the pin a new entry, under the CID and in the mode of the one that was lost. */
+  async function pinAgain(round: Round, known: SharedPin): Promise<SimpleCommand[]> {
+    const { to, record } = round;
+    const pin = present(known.pin, 'the pin to make again');
+    const wanted = wantedOf(pin, record, to.node.directory.isMember);
+    if (wanted === null || isNowhere(wanted)) return [writeRow(known, null)];
+    if (!round.mayChange(known.cid)) return [];
+    const entryOn = (peers: readonly string[]): TheirPin =>
+      entryAgainOf(known, pin, factorsOf(pin, { ...wanted, peers }));
+    const written = await change.pinAgain(to, wanted.peers, entryOn);
+    if (written === null) return [];
+    deps.event('cluster-pin-restored', { cid: known.cid });
+    return noteWritten(round, known, written);
   }
 
-  /** Returns the pins that they have never had, for the mirror to add. */
-  async function compare(round: Round): Promise<PinRecord[]> {
+  /** A pin that fails must not hold up the others. */
+  const orNothing = (known: SharedPin, work: Promise<readonly SimpleCommand[]>) =>
+    work.catch((thrown: unknown) => {
+      deps.onFailure(`the pin ${known.cid} was not changed in ipfs-cluster`, thrown);
+      return [];
+    });
+
+  /** Returns how many of these pins ipfs-cluster still lacks, apart from the held removals. */
+  async function settle(round: Round, missing: readonly SharedPin[], absent: number) {
+    const { forgotten, waiting } = await missingPins.settle(
+      {
+        total: round.total,
+        absent,
+        isAbsent: (known) => isCurrent(round, known.cid, spellingsOf(known)),
+        commit: (groups) => commit(round.to, groups),
+      },
+      missing,
+    );
+    const writes: (readonly SimpleCommand[])[] = [];
+    for (const known of forgotten) writes.push(await orNothing(known, pinAgain(round, known)));
+    await commit(round.to, writes);
+    return waiting + writes.filter(({ length }) => length === 0).length;
+  }
+
+  async function compare(round: Round): Promise<Compared> {
     const { to, there, record } = round;
     const { catalog } = to.node.stores;
     // A row may be all that is left of a pin.
@@ -239,16 +268,17 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     async function compareOne(known: SharedPin): Promise<readonly SimpleCommand[]> {
       const { cid, pin, row } = known;
       const listed = there.entries(cid);
-      held.delete(cid);
+      missingPins.uncount(cid);
       if (listed.length === 0) {
         const wanted = pin && wantedOf(pin, record, to.node.directory.isMember);
-        if (followsRemoval(known, context.nowMs)) missing.push(known);
+        if (wasShared(known, context.nowMs)) missing.push(known);
         else if (wanted !== null && isNowhere(wanted) && !row?.digests) return [];
         else if (row !== null) return [writeRow(known, null)];
         else if (pin !== null && (pin.expiresAtMs ?? Infinity) > context.nowMs) unknown.push(pin);
         return [];
       }
-      const { outcome, commands } = intakeOf(listed, known, context);
+      const writtenFor = Math.max(...listed.map(change.addedFor));
+      const { outcome, commands } = intakeOf(listed, known, context, writtenFor);
       const isOld = (each: TheirPin): boolean => context.nowMs - writtenAtMsOf(each) > broughtMsMin;
       takesOver ||= outcome === 'new' && (deps.isForeign || listed.some(isOld));
       if (outcome === 'removed-here') return unpin(round, known);
@@ -261,20 +291,13 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
         const page = await catalog.query('clusterPins.get', {
           cids: cids.slice(at, at + pageSize),
         });
-        for (const known of page.value)
-          writes.push(
-            await compareOne(known).catch((thrown: unknown) => {
-              deps.onFailure(`the pin ${known.cid} was not changed in ipfs-cluster`, thrown);
-              return [];
-            }),
-          );
+        for (const known of page.value) writes.push(await orNothing(known, compareOne(known)));
       }
     } finally {
       await commit(to, takesOver ? [[takeOver.put('', {})], ...writes] : writes);
     }
-    await followRemovals(round, missing);
-    return unknown;
+    return { unknown, lacking: await settle(round, missing, round.absent - unknown.length) };
   }
 
-  return { compare, held: (): number => held.size, forget: (): void => held.clear() };
+  return { compare, held: missingPins.held, forget: missingPins.forget };
 }

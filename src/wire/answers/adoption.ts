@@ -14,7 +14,13 @@ export const AdoptionPeer = z.object({
     .nullable()
     .describe('How far that member is with the kubo pins of the peer, once finishing has begun'),
 });
-export const Adoption = z.object({ peers: z.array(AdoptionPeer), isFinishing: flag });
+export const Adoption = z.object({
+  peers: z.array(AdoptionPeer),
+  isFinishing: flag,
+  isNewSource: flag
+    .optional()
+    .describe('In answer to new peers: none of them is of the cluster that was last read'),
+});
 
 export const AdoptedPins = z.object({
   results: z.array(
@@ -28,9 +34,13 @@ export const AdoptedPins = z.object({
 export const AdoptedCids = z.object({ cids: texts, next });
 export const AdoptedRemovals = z.object({
   removed: int,
-  kept: int.describe('Pins that stay, because they were made here or are needed'),
+  kept: int.describe('Pins that stay, because they were made or changed here, or are needed'),
   requests: int.describe('Pins that have become pinning requests, at the end of an adoption'),
   allowed: int.describe('The removals that need no confirmation'),
+  pins: z
+    .array(z.object({ cid: text, name: text, wasUnpinned: flag }))
+    .optional()
+    .describe('The removed pins, and whether an agent saw ipfs-cluster unpin each'),
 });
 
 export const KuboLeftovers = z.object({

@@ -167,6 +167,8 @@ const dataOf = {
   'mirror-recovered': mirror,
   'cluster-pin': of({ cid: text, min: int, peers: texts }),
   'cluster-unpin': of({ cid: text }),
+  'cluster-unpin-followed': of({ cid: text, name: text }),
+  'cluster-pin-restored': of({ cid: text }),
   'cluster-refill': of({ cid: text }),
   'kubo-pin-restored': of({ cid: text }),
 

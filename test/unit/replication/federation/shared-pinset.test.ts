@@ -1,164 +1,240 @@
-/** Which of the pins that a peer no longer lists are removed here. The catalog is real. */
-import { createHash } from 'node:crypto';
-import { CID } from 'multiformats/cid';
-import { create } from 'multiformats/hashes/digest';
+/** Which of the pins that a service no longer lists are removed here. */
 import { expect, onTestFinished, test } from 'vitest';
-import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
-import type { ClusterAllocation } from '../../../../src/daemons/cluster/rest.ts';
-import type { DaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import type {
-  MirrorChanges,
-  Target,
-} from '../../../../src/replication/federation/mirror-changes.ts';
-import { readServicePinset } from '../../../../src/replication/federation/service-pinset.ts';
-import { createSharedPinset } from '../../../../src/replication/federation/shared-pinset.ts';
 import { takeOver } from '../../../../src/wire/adoption-rows.ts';
-import type { Command } from '../../../../src/wire/command.ts';
-import { createBench } from '../../catalog/log-writer.ts';
+import { cidOf, createSharedFleet, type FleetOptions, version0Of } from './shared-fleet.ts';
 
-const cidOf = (n: number): string =>
-  CID.createV1(0x55, create(0x12, createHash('sha256').update(`${n}`).digest())).toString();
-const record = {
-  secret: 's',
-  peers: [{ node: 'a', kind: 'ipfs_cluster_service' as const, peerId: 'peer', addresses: [] }],
-};
-
-async function setUp(count: number, { isForeign = true, wallMs = 0 } = {}) {
-  const bench = createBench();
-  const cids = Array.from({ length: count }, (_, n) => cidOf(n));
-  const copies = { replication_factor_min: 1, replication_factor_max: 1, allocations: ['peer'] };
-  /** The pinset of the leader's peer, and what the other peers have besides. */
-  const theirs = new Map<string, ClusterAllocation>(
-    cids.map((cid) => [cid, { cid, name: '', ...copies }]),
-  );
-  const peers = structuredClone(record.peers);
-  const elsewhere = new Set<string>();
-  const query = async (name: 'stats', args: never) => ({ value: queries[name](bench.db, args) });
-  const node = {
-    stores: { catalog: { query } },
-    directory: { isMember: () => true },
-    replica: {
-      mayAct: () => ({ term: 1 }),
-      proposer: { propose: async (command: Command) => bench.run(command) },
-    },
-  };
-  const client = {
-    each: async (_schema: unknown, _ask: unknown, visit: (pin: ClusterAllocation) => void) =>
-      theirs.forEach((pin) => void visit(pin)),
-  } as unknown as DaemonClient;
-  const change = {
-    readPin: async (_to: Target, cid: string) => theirs.get(cid) ?? null,
-    unpinShared: async (_to: Target, cid: string) => theirs.delete(cid),
-    withdraw: async (_to: Target, cid: string) => theirs.delete(cid),
-  } as unknown as MirrorChanges;
-  const shared = createSharedPinset({
-    change,
-    isForeign,
-    proofs: { isDue: () => true },
-    copiesDefault: { min: 2, max: 3 },
-    nowMs: () => 0,
-    wallMs: () => wallMs,
-    goneElsewhere: async (asked) => new Set(asked.filter((cid) => !elsewhere.has(cid))),
-    onFailure: (_text, error) => expect.fail(String(error)),
-  });
-  const ours = (): string[] => cids.filter((cid) => queries['pins.get'](bench.db, { cid }));
-
-  /** `meanwhile` runs after the pinset was listed. Returns the pins to add there. */
-  async function round(meanwhile = (): unknown => null): Promise<string[]> {
-    const there = await readServicePinset(client, AbortSignal.any([]), () => undefined);
-    onTestFinished(there.close);
-    meanwhile();
-    const to = { client, node } as unknown as Target;
-    const total = ours().length;
-    const how = {
-      to,
-      record: { ...record, peers },
-      there,
-      cids,
-      total,
-      absent: total - there.size(),
-      mayChange: () => true,
-    };
-    return (await shared.compare(how)).map(({ cid }) => cid);
-  }
-
-  await round();
-  expect(ours()).toEqual(cids);
-  return { bench, cids, theirs, elsewhere, shared, ours, round, peers };
+function open(options?: FleetOptions) {
+  const fleet = createSharedFleet(options);
+  onTestFinished(fleet.close);
+  return fleet;
 }
 
-test('a removal is followed only once no peer has the pin', async () => {
-  const { theirs, elsewhere, ours, round } = await setUp(3);
-  const pin = theirs.get(cidOf(0)) as ClusterAllocation;
-  theirs.delete(pin.cid);
-  await round(() => theirs.set(pin.cid, pin));
-  theirs.delete(pin.cid);
-  elsewhere.add(pin.cid);
-  expect(await round()).toEqual([]);
-  expect(ours()).toHaveLength(3);
-  elsewhere.clear();
+/** A fleet with pins that were made in ipfs-cluster. */
+async function setUp(count: number, options?: FleetOptions) {
+  const fleet = open(options);
+  const cids = Array.from({ length: count }, (_, n) => cidOf(n)).sort();
+  for (const cid of cids) fleet.services[0].pin(cid);
+  await fleet.settle();
+  expect(fleet.ours()).toEqual(cids);
+  const theirs = (): string[] => fleet.services[0].list().map(({ cid }) => cid);
+  return { ...fleet, cids, first: cids[0] ?? '', theirs };
+}
+
+test.each([false, true])(
+  'an unpin is followed once no peer has the pin; external: %s',
+  async (isExternal) => {
+    const { services, first, cids, ours, removed, round, spread } = await setUp(3, { isExternal });
+    services[0].unpin(first);
+    expect(await round()).toEqual({ unknown: [], lacking: 1 });
+    expect([ours(), removed]).toEqual([cids, []]);
+    spread();
+    await round();
+    expect([ours(), removed]).toEqual([cids.slice(1), [first]]);
+  },
+);
+
+test('a pin that is listed again before the round ends stays', async () => {
+  const { services, first, cids, ours, round, spread } = await setUp(3);
+  services[0].unpin(first);
+  spread();
+  await round(() => services[0].pin(first));
+  expect(ours()).toEqual(cids);
+});
+
+test('the unpin of a pin that was added here is followed, and the add takes one write', async () => {
+  const { services, add, ours, settle } = open();
+  add(cidOf(0));
+  await settle();
+  expect(services[0].writes()).toHaveLength(1);
+  services[1].unpin(cidOf(0));
+  await settle();
+  expect(ours()).toEqual([]);
+});
+
+test('pins that killed services have forgotten are pinned there again, as they were', async () => {
+  const { services, add, ours, events, held, settle } = open();
+  add(cidOf(0), { name: 'added here' });
+  services[0].pin(version0Of(1), { name: 'old', mode: 'recursive', metadata: { team: 'web' } });
+  services[0].pin(version0Of(2), { name: 'block', mode: 'direct', metadata: {} });
+  await settle();
+  const entries = () =>
+    Object.fromEntries(
+      services[0].list().map(({ timestamp: _, expire_at: __, ...entry }) => [entry.cid, entry]),
+    );
+  const before = { entries: entries(), ours: ours() };
+  for (const service of services) service.kill();
+  await settle();
+  expect({ entries: entries(), ours: ours() }).toEqual(before);
+  expect(events.filter((type) => type === 'cluster-pin-restored')).toHaveLength(3);
+  expect(held()).toBe(0);
+
+  services[0].unpin(version0Of(1));
+  await settle();
+  expect(ours()).toEqual(before.ours.filter((cid) => cid !== cidOf(1)));
+});
+
+test('a new leader keeps a pin of which the running services have never heard', async () => {
+  const { services, world, add, ours, round } = open();
+  add(cidOf(0));
   await round();
-  expect(ours()).toEqual([cidOf(1), cidOf(2)]);
+  await round();
+  world.silent.add(services[0]);
+  world.leader = 1;
+  await round();
+  expect([ours(), services[1].get(cidOf(0))?.cid]).toEqual([[cidOf(0)], cidOf(0)]);
+});
+
+test('a service that restarts during a round gives no evidence', async () => {
+  const { services, world, first, cids, ours, round, spread } = await setUp(2);
+  services[0].unpin(first);
+  spread();
+  world.whileAsking = () => services[0].kill(0);
+  await round();
+  expect(ours()).toEqual(cids);
+});
+
+test.each(['added again', 'removed and added again'])(
+  'a pin that is %s here outlasts an earlier unpin on another peer',
+  async (how) => {
+    const { services, first, cids, ours, theirs, add, remove, round, settle } = await setUp(2);
+    services[1].unpin(first);
+    if (how.startsWith('removed')) remove(first);
+    add(first);
+    await round();
+    await settle();
+    expect([ours(), theirs().sort()]).toEqual([cids, cids]);
+  },
+);
+
+test('a change on both sides at once outlasts an earlier unpin too', async () => {
+  const { services, first, cids, ours, add, round, settle } = await setUp(2);
+  services[0].pin(first, { name: 'renamed' });
+  services[1].hear(services[0]);
+  services[1].unpin(first);
+  add(first);
+  await round();
+  await settle();
+  expect(ours()).toEqual(cids);
+});
+
+test('an entry that expires does not end a pin that was prolonged here', async () => {
+  const { services, world, add, ours, settle } = open();
+  add(cidOf(0), { expiresAtMs: world.wallMs + 100_000 });
+  await settle();
+  add(cidOf(0), { expiresAtMs: null });
+  services[0].unpin(cidOf(0));
+  await settle();
+  expect([ours(), services[0].get(cidOf(0))?.expire_at]).toEqual([[cidOf(0)], null]);
 });
 
 test.each([
-  ['the whole pinset is', 3, 3],
-  ['more pins than the guard allows are', 150, 101],
-])('if %s gone, all stay and are counted', async (_what, count, gone) => {
-  const { cids, theirs, shared, ours, round } = await setUp(count);
-  for (const cid of cids.slice(0, gone)) theirs.delete(cid);
-  expect(await round()).toEqual([]);
-  expect([ours().length, shared.held()]).toEqual([count, gone]);
+  ['were killed', true],
+  ["can't be told apart", false],
+])('the removals of external services that %s are held', async (_what, knowsProcesses) => {
+  const fleet = await setUp(3, { isExternal: true });
+  const { services, world, cids, ours, theirs, held, add, settle } = fleet;
+  world.knowsProcesses = knowsProcesses;
+  for (const service of services) if (knowsProcesses) service.kill();
+  for (const cid of cids) services[0].unpin(cid);
+  await settle();
+  add(cidOf(9));
+  await settle();
+  expect([ours().length, theirs(), held()]).toEqual([4, [cidOf(9)], 3]);
+
+  // Pinning one again, on either side, ends its hold.
+  add(cids[0] ?? '');
+  services[0].pin(cids[1] ?? '');
+  await settle();
+  expect([ours().length, theirs().length, held()]).toEqual([4, 3, 1]);
 });
 
-test('a pin that was made again is not taken for the one that they removed', async () => {
-  const { bench, theirs, ours, round } = await setUp(2);
-  theirs.delete(cidOf(0));
-  bench.run({ type: 'pin.rm', cid: cidOf(0), expectedVersion: null });
-  bench.run(pinPut(cidOf(0), {}));
-  await round();
-  expect(await round()).toEqual([cidOf(0)]);
-  expect(ours()).toHaveLength(2);
+test.each([
+  ['are too many', 101, null],
+  ['the guard refuses', 2, 'needs-confirmation'],
+] as const)(
+  'unpins that %s stay held, also under the next leader',
+  async (_what, gone, refusal) => {
+    const { services, world, cids, ours, theirs, held, settle, bench } = await setUp(150);
+    world.refusal = refusal;
+    for (const cid of cids.slice(0, gone)) services[0].unpin(cid);
+    await settle();
+    world.refusal = null;
+    for (const leader of [0, 1]) {
+      world.leader = leader;
+      await settle();
+      expect([ours().length, theirs().length, held()]).toEqual([150, 150 - gone, gone]);
+    }
+    const [known] = queries['clusterPins.get'](bench.db, { cids: cids.slice(0, 1) });
+    expect(known?.row?.held).toBe('unpinned');
+  },
+);
+
+test('a removal that could not be committed is tried again', async () => {
+  const { services, world, first, cids, ours, round, settle, spread } = await setUp(2);
+  services[0].unpin(first);
+  spread();
+  world.refusal = 'unavailable';
+  await expect(round()).rejects.toThrow('refused');
+  world.refusal = null;
+  await settle();
+  expect(ours()).toEqual(cids.slice(1));
+});
+
+test('a round asks the peers about at most 400 pins, and about none that is held', async () => {
+  const { services, world, held, settle } = await setUp(410, { isExternal: true });
+  const asked: number[] = [];
+  world.whileAsking = (cids) => asked.push(cids.length);
+  for (const service of services) service.kill();
+  await settle();
+  expect([asked, held()]).toEqual([[400, 10], 410]);
+});
+
+test('as many unpins as the guard allows are followed', async () => {
+  const { services, cids, ours, settle } = await setUp(150);
+  for (const cid of cids.slice(0, 100)) services[0].unpin(cid);
+  await settle();
+  expect(ours()).toEqual(cids.slice(100));
 });
 
 test('our removal reaches them, unless they pin it again meanwhile', async () => {
-  const { bench, cids, theirs, ours, round } = await setUp(2);
-  for (const cid of cids) bench.run({ type: 'pin.rm', cid, expectedVersion: null });
-  const again = { ...theirs.get(cidOf(1)), timestamp: '2030-01-01T00:00:00Z' } as ClusterAllocation;
-  await round(() => theirs.set(again.cid, again));
+  const { services, cids, first, theirs, ours, remove, round } = await setUp(2);
+  for (const cid of cids) remove(cid);
+  await round(() => services[0].pin(first));
   await round();
-  expect([[...theirs.keys()], ours()]).toEqual([[again.cid], [again.cid]]);
+  expect([theirs(), ours()]).toEqual([[first], [first]]);
 });
 
 test("a withdrawal is never taken for a removal, and spares a user's pin", async () => {
-  const { cids, theirs, ours, round, peers } = await setUp(2);
-  const mirrored = {
-    ...theirs.get(cidOf(0)),
-    metadata: { bellwether: 'pin' },
-  } as ClusterAllocation;
-  theirs.set(mirrored.cid, mirrored);
-  for (const peer of peers) peer.node = 'no-holder';
+  const { services, world, peers, first, ours, theirs, add, round, settle } = await setUp(1);
+  add(cidOf(9));
+  await settle();
+  world.leader = 1;
   await round();
-  expect(theirs.size).toBe(2);
+  world.leader = 0;
+  const [holders] = peers;
+  Object.assign(holders ?? {}, { node: 'no-holder' });
   await round();
-  expect([...theirs.keys()]).toEqual([cidOf(1)]);
-  expect(await round()).toEqual([]);
+  expect(theirs()).toHaveLength(2);
+  await round();
+  expect(theirs()).toEqual([first]);
 
   // The holder has a service again, and the next leader's peer learns of the withdrawal late.
-  for (const peer of peers) peer.node = 'a';
-  theirs.set(mirrored.cid, mirrored);
+  Object.assign(holders ?? {}, { node: 'a' });
+  world.leader = 1;
   await round();
-  theirs.delete(mirrored.cid);
-  await round();
-  expect([await round(), ours()]).toEqual([[mirrored.cid], cids]);
+  await settle();
+  expect([ours().length, services[1].list().length]).toEqual([2, 2]);
 });
 
 test.each([
-  ["a new pin in the agents' federation", { isForeign: false }, false],
-  ['an old pin that a service brings along', { isForeign: false, wallMs: 86_400_000 }, true],
-  ["a pin of the operator's own cluster", { isForeign: true }, true],
-])('whether rebalancing waits for the operator after %s', async (_what, how, waits) => {
-  const { bench } = await setUp(1, how);
+  ["a new pin in the agents' federation", false, 0, false],
+  ['an old pin that a service brings along', false, 86_400_000, true],
+  ["a pin of the operator's own cluster", true, 0, true],
+])('whether rebalancing waits for the operator after %s', async (_, isForeign, ageMs, waits) => {
+  const { bench, services, world, round } = open({ isForeign });
+  services[0].pin(cidOf(0));
+  world.wallMs += ageMs;
+  await round();
   expect(queries['index.get'](bench.db, takeOver.at()) !== null).toBe(waits);
 });
