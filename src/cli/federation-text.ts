@@ -26,7 +26,8 @@ export function federationLines(
   if (removalsHeld > 0)
     lines.push([
       'pinset',
-      `${plural(removalsHeld, 'pin')} gone from ipfs-cluster and kept here; see adopt ipfs-cluster`,
+      `${plural(removalsHeld, 'pin')} gone from ipfs-cluster and kept here; ` +
+        'adopt ipfs-cluster URL --dry-run names them',
     ]);
   for (const follower of followers) lines.push(['follower', followerText(follower)]);
   return lines;

@@ -207,7 +207,7 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
 
   const [gone = '', kept = ''] = cids;
   await site.post(gone, 'DELETE');
-  expect((await cli('adopt', 'ipfs-cluster', url)).out).toContain('removed 1');
+  expect((await cli('adopt', 'ipfs-cluster', url, '--confirm-many')).out).toContain('removed 1');
   const { err } = await cli('adopt', 'ipfs-cluster', '--finish');
   for (const { swarm } of peers) expect(err).toContain(`(127.0.0.1:${swarm})`);
   await Promise.all(peers.map((peer) => peer.end()));
@@ -316,7 +316,7 @@ test("a cluster with a stopped peer and a stranger's follower moves in", async (
   await second.end();
   await site.post(removed, 'DELETE');
   await poll(listed).not.toContain(second.peerId);
-  expect((await adopt(url, '--confirm-unseen')).out).toContain('removed 1');
+  expect((await adopt(url, '--confirm-unseen', '--confirm-many')).out).toContain('removed 1');
   await first.end();
   await poll(() => site.ours('--state', 'pinned')).toHaveLength(6);
   const done = await adopt('--finish', '--json');

@@ -15,6 +15,13 @@ import {
   planDefaultCopies,
   setDefaultCopies,
 } from './default-copies.ts';
+import {
+  followRemovals,
+  type Removal,
+  removalsText,
+  removeAll,
+  unconfirmedError,
+} from './removals.ts';
 import { pageBytesMax, readCluster, type TheirCluster } from './their-cluster.ts';
 import { idsOf, type UnseenPeer, unseenPeersOf, unseenText } from './unseen-peers.ts';
 
@@ -42,25 +49,6 @@ export async function adoptedCids(client: Client): Promise<string[]> {
   for await (const page of apiPages((after) => client.listAdoptedPins({ after, limit: 1000 })))
     cids.push(...page.cids);
   return cids;
-}
-
-interface Removing {
-  readonly keep: boolean;
-  readonly confirmMany?: boolean;
-  readonly dryRun?: boolean;
-}
-
-export async function removeAll(client: Client, cids: readonly string[], how: Removing) {
-  const sum = { removed: 0, kept: 0, requests: 0, allowed: Number.POSITIVE_INFINITY };
-  for (let at = 0; at < cids.length; at += pageEntriesMax) {
-    const body = { cids: cids.slice(at, at + pageEntriesMax), ...how };
-    const { removed, kept, requests, allowed } = await client.adoptRemovals({ body });
-    sum.removed += removed;
-    sum.kept += kept;
-    sum.requests += requests;
-    sum.allowed = allowed;
-  }
-  return sum;
 }
 
 async function takeAll({ client, io }: Context, theirs: TheirCluster, dryRun: boolean) {
@@ -105,6 +93,7 @@ type Plan = Awaited<ReturnType<typeof takeAll>> &
   Pick<TheirCluster, 'refused'> & {
     readonly removed: number;
     readonly kept: number;
+    readonly removals: readonly Removal[];
     readonly unseen: readonly UnseenPeer[];
     readonly defaults: DefaultCopies | null;
     /** The nodes that take no more content. */
@@ -129,7 +118,7 @@ function planText(plan: Plan): string {
   const rows: [number, string][] = [
     [plan.new, 'to adopt'],
     [plan.changed, 'to change'],
-    [plan.removed, 'to remove, as ipfs-cluster did'],
+    [plan.removed, 'to remove, if you confirm it'],
     [plan.kept, 'to keep, although ipfs-cluster no longer lists them'],
     [plan.same, 'unchanged'],
     [plan.removedHere, 'removed here, and not brought back'],
@@ -146,6 +135,7 @@ function planText(plan: Plan): string {
     counts.map(([count, what]) => `${String(count).padStart(7)}  ${what}\n`).join('') +
     (plan.defaults === null ? '' : wrapped(defaultCopiesText(plan.defaults))) +
     fullText(plan.full) +
+    removalsText(plan.removals) +
     listText('These move with a loss:', plan.notes) +
     listText("These can't move, and stay pinned in kubo:", plan.refused)
   );
@@ -154,18 +144,21 @@ function planText(plan: Plan): string {
 export async function adoptCluster(context: Context, url: string): Promise<void> {
   const { client, io, json, options, print } = context;
   const dryRun = options.dryRun === true;
-  const how = { keep: options.keepRemoved === true, confirmMany: options.confirmMany === true };
   // A row that is written after this list must not be compared with an older pinset.
   const known = await adoptedCids(client);
   const authFile = options.authFile as string | undefined;
   const theirs = await readCluster(url, { authFile, ca: caOf(options, io) });
-  const gone = known.filter((cid) => !theirs.pins.has(cid) && !theirs.unread.has(cid));
+  const { isNewSource } = await client.adoptPeers({ body: { peers: theirs.peers, dryRun: true } });
+  const isGone = (cid: string): boolean => !theirs.pins.has(cid) && !theirs.unread.has(cid);
+  const gone = isNewSource ? [] : known.filter(isGone);
   const { refused } = theirs;
   const planned = await takeAll(context, theirs, true);
-  const removals = await removeAll(client, gone, { ...how, dryRun: true });
+  const keep = options.keepRemoved === true;
+  const removals = await removeAll(client, gone, { keep, dryRun: true });
   const unseen = unseenPeersOf(theirs, planned.peers);
   const defaults = await planDefaultCopies(client, theirs, io.env);
-  const findings = { refused, unseen, defaults, full: await fullNodes(client) };
+  const full = await fullNodes(client);
+  const findings = { refused, unseen, defaults, full, removals: removals.pins };
   const plan = { ...planned, removed: removals.removed, kept: removals.kept, ...findings };
   if (!json) io.out(fitted(planText(plan)));
   if (dryRun) return print({ dryRun, ...plan }, () => 'This was a dry run: nothing is changed.\n');
@@ -176,23 +169,18 @@ export async function adoptCluster(context: Context, url: string): Promise<void>
       `nothing was adopted, because these peers can't be seen: ${idsOf(unseen)}. Start them and ` +
         'their kubos, or repeat with --confirm-unseen',
     );
+  // What an earlier cluster has listed must not count as gone from this one.
+  if (isNewSource) await removeAll(client, known, { keep: true });
   const taken = await takeAll(context, theirs, false);
   if (defaults?.obstacle === null) await setDefaultCopies(client, defaults);
-  // An empty pinset is more often a peer that has lost its state.
-  const isMany = plan.removed > (theirs.pins.size === 0 ? 1 : removals.allowed);
-  if (isMany && !how.confirmMany)
-    throw new ExitError(
-      'conflict',
-      `${plural(plan.removed, 'pin')} would be removed, and none was. If this peer has the whole ` +
-        'pinset, repeat with --confirm-many; --keep-removed keeps them',
-    );
-  const { removed, kept } = await removeAll(client, gone, how);
-  print({ dryRun, ...taken, removed, kept, ...findings }, () =>
+  const { left, ...ended } = await followRemovals(context, gone, removals.pins);
+  print({ dryRun, ...taken, ...ended, ...findings }, () =>
     wrapped(
-      `Adopted ${taken.new}, changed ${taken.changed}, removed ${removed}. The nodes now verify ` +
-        'their copies. Repeat this to catch up; then stop the peers and run --finish.\n',
+      `Adopted ${taken.new}, changed ${taken.changed}, removed ${ended.removed}. The nodes now ` +
+        'verify their copies. Repeat this to catch up; then stop the peers and run --finish.\n',
     ),
   );
+  if (left > 0) throw unconfirmedError(context, left);
   if (refused.length > 0)
     throw new ExitError('failure', `${plural(refused.length, 'pin')} can't move`);
 }

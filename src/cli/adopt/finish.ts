@@ -11,8 +11,9 @@ import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
-import { adoptedCids, listText, removeAll } from './adopt.ts';
+import { adoptedCids, listText } from './adopt.ts';
 import { leftoversOf, leftoversText } from './leftovers.ts';
+import { removeAll } from './removals.ts';
 
 const pollMs = 500;
 const stalledMsDefault = 120_000;

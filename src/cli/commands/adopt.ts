@@ -33,7 +33,8 @@ export function addAdoptCommand(program: Command, act: Act): void {
     .option('--dry-run', 'only print what would be done')
     .option('--auth-file <file>', "file with USER:PASSWORD or a bearer token for the peer's API")
     .option('--confirm-unseen', "go on although peers that hold copies can't be seen")
-    .option('--confirm-many', 'follow many removals')
+    .option('--confirm-many', 'remove the pins that ipfs-cluster no longer lists')
+    .option('--yes', 'with --confirm-many: do not ask about pins that nobody saw unpinned')
     .addOption(
       new Option('--keep-removed', 'keep the pins that ipfs-cluster no longer lists').conflicts(
         'confirmMany',
@@ -45,6 +46,7 @@ export function addAdoptCommand(program: Command, act: Act): void {
         'confirmMany',
         'confirmUnseen',
         'keepRemoved',
+        'yes',
       ]),
     )
     .option(

@@ -11,6 +11,7 @@ import { create } from 'multiformats/hashes/digest';
 import { expect, onTestFinished, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { AgentError } from '../../../src/base/error.ts';
+import { queries } from '../../../src/catalog/queries.ts';
 import { readRow } from '../../../src/catalog/query-index.ts';
 import { cidOf } from '../../../src/content/formats/cid-reference.ts';
 import { versionsOf } from '../../../src/http/compat/command.ts';
@@ -19,8 +20,10 @@ import { createSharedRows } from '../../../src/monitoring/shared-rows.ts';
 import { createLiveConfig } from '../../../src/node/config/cluster-settings.ts';
 import { type Config, loadConfig } from '../../../src/node/config/config.ts';
 import { localRead } from '../../../src/pins/api.ts';
+import { heldRemoval } from '../../../src/replication/adoption/removal-rules.ts';
 import { adoptionProgress, adoptionState, takeOver } from '../../../src/wire/adoption-rows.ts';
 import { createCa, type Issued } from '../../certificates.ts';
+import { certificateOf } from '../../scenario/cluster.ts';
 import type { TestAgent } from '../http/test-agent.ts';
 import { commandLine, scratchHome } from './command-line.ts';
 
@@ -103,7 +106,17 @@ async function setUp(pins: object[], tls?: Issued) {
   const adopt = (...flags: string[]) => command(url, ...flags);
   const ours = (n: number) => line.agent.pinOf(cidOf(qm(n)));
   const { bench, pinOf } = line.agent;
-  return { ...line, bench, pinOf, config, theirs, adopt, finish, ours };
+  /** Gives the agent the engine ipfs-cluster, and this peer. */
+  async function sharePinsetWith(peerId: string): Promise<void> {
+    const status = await line.agent.status();
+    const content = { ...status.content, engine: 'ipfs-cluster' };
+    line.agent.status = async () => ({ ...status, content }) as typeof status;
+    const members = [certificateOf('peer-1', 'master')];
+    bench.apply(bench.log.config({ members, voters: ['peer-1'], outgoing: null }));
+    const kind = 'ipfs_cluster_service';
+    bench.run({ type: 'federation-peer.put', node: 'peer-1', kind, peerId, addresses: [] });
+  }
+  return { ...line, bench, pinOf, config, theirs, url, adopt, finish, ours, sharePinsetWith };
 }
 
 test('a pin arrives whole, allocated to the node on its kubo, and a dry run changes nothing', async () => {
@@ -162,7 +175,8 @@ test('a repeat takes their changes and removals, and undoes none of ours', async
   await run(['pin', 'rm', qm(2), qm(5)]);
   const later = { timestamp: '2025-01-01T00:00:00Z' };
   theirs.pins = [pinOf(1, { name: 'renamed', ...later }), pinOf(2), pinOf(5, later)];
-  expect(await adopt()).toMatchObject({ new: 1, changed: 1, removedHere: 1, removed: 1, kept: 1 });
+  const counts = { new: 1, changed: 1, removedHere: 1, removed: 1, kept: 1 };
+  expect(await adopt('--confirm-many')).toMatchObject(counts);
   expect(ours(1)).toMatchObject({ name: 'renamed', max: 5 });
   expect(ours(4)).toMatchObject({ name: 'pin 4', min: 3, labels: { own: '1' } });
   expect([2, 3, 5].map((n) => ours(n) !== null)).toEqual([false, false, true]);
@@ -185,6 +199,35 @@ test('a cut-off list, another cluster, and many removals remove nothing', async 
   expect(await adopt()).toMatchObject({ code: 4, err: expect.stringContaining('--confirm-many') });
   expect(ours(0)).not.toBeNull();
   expect(await adopt('--confirm-many')).toMatchObject({ code: 0, removed: 101 });
+});
+
+test('a repeat names the pins that the peer lacks, and removes them only if told to', async () => {
+  const { adopt, ours, run, theirs, url } = await setUp([1, 2, 3, 4].map((n) => pinOf(n)));
+  await adopt();
+  await run(['pin', 'add', qm(3), '--label', 'own=1']);
+  theirs.pins = [pinOf(1), pinOf(4)];
+  const { code, out, err } = await run(['adopt', 'ipfs-cluster', url]);
+  expect([code, err]).toEqual([4, expect.stringContaining('--confirm-many')]);
+  expect(out).toContain(`${cidOf(qm(2))}  pin 2\n`);
+  expect(ours(2)).not.toBeNull();
+  const removals = [{ cid: cidOf(qm(2)), name: 'pin 2', wasUnpinned: false }];
+  expect(await adopt('--confirm-many')).toMatchObject({ code: 0, removed: 1, removals });
+  theirs.pins = [pinOf(1)];
+  expect(await adopt('--keep-removed')).toMatchObject({ code: 0, removed: 0, kept: 1 });
+  expect(await adopt('--confirm-many')).toMatchObject({ code: 0, removed: 0 });
+  expect([1, 2, 3, 4].map((n) => ours(n) !== null)).toEqual([true, false, true, true]);
+});
+
+test('the pins of an earlier cluster are not gone from the next one', async () => {
+  const { adopt, ours, theirs, bench } = await setUp([pinOf(1), pinOf(2)]);
+  await adopt();
+  // Its `--finish` was interrupted before it had forgotten them.
+  const { value } = present(readRow(bench.db, adoptionState, ''), 'the state');
+  bench.run(adoptionState.put('', { ...value, isFinishing: true }));
+  Object.assign(theirs, { peer: 'stranger', pins: [pinOf(3, { allocations: [] })] });
+  expect(await adopt('--confirm-many')).toMatchObject({ code: 0, new: 1, removed: 0 });
+  expect(await adopt('--confirm-many')).toMatchObject({ code: 0, removed: 0 });
+  expect([1, 2, 3].map(ours)).not.toContain(null);
 });
 
 test('after a failure between two pages, the command continues', async () => {
@@ -222,16 +265,35 @@ test("a Bellwether node's own port is refused", async () => {
 });
 
 test('with the engine ipfs-cluster, rebalancing waits only for the operator', async () => {
-  const { adopt, agent, run, bench } = await setUp([pinOf(1)]);
-  const status = await agent.status();
-  agent.status = async () => ({
-    ...status,
-    content: { ...status.content, engine: 'ipfs-cluster' },
-  });
+  const { adopt, run, bench, sharePinsetWith } = await setUp([pinOf(1)]);
+  await sharePinsetWith('theirs-1');
   expect(await adopt()).toMatchObject({ code: 0, new: 1 });
   expect(readRow(bench.db, takeOver, '')).not.toBeNull();
   const { err } = await run(['adopt', 'ipfs-cluster', '--finish']);
   expect(err).toContain('nothing is adopted yet; restart the agents with the engine kubo');
+});
+
+test('with the engine ipfs-cluster, another cluster is refused', async () => {
+  const { adopt, bench, sharePinsetWith } = await setUp([pinOf(1)]);
+  await sharePinsetWith('our-own');
+  const before = bench.log.index();
+  expect(await adopt()).toMatchObject({ code: 4, err: expect.stringContaining('pin import') });
+  expect(bench.log.index()).toBe(before);
+});
+
+test('with the engine ipfs-cluster, pins that are merely missing need their own consent', async () => {
+  const { adopt, bench, ours, theirs, sharePinsetWith } = await setUp([pinOf(1), pinOf(2)]);
+  await sharePinsetWith('theirs-1');
+  await adopt();
+  theirs.pins = [];
+  for (const known of queries['clusterPins.get'](bench.db, { cids: [cidOf(qm(1))] }))
+    bench.run({ type: 'batch', commands: heldRemoval(known, 'unpinned') });
+  expect(await adopt()).toMatchObject({ code: 4, removed: 0 });
+  const err = expect.stringContaining('--yes');
+  expect(await adopt('--confirm-many')).toMatchObject({ code: 4, removed: 1, err });
+  expect([1, 2].map((n) => ours(n) !== null)).toEqual([false, true]);
+  expect(await adopt('--confirm-many', '--yes')).toMatchObject({ code: 0, removed: 1 });
+  expect(ours(2)).toBeNull();
 });
 
 test('an allocated peer that is down stops the adoption, unless its node is known', async () => {
