@@ -60,17 +60,18 @@ export function applyIndexRemove(context: ApplyContext, command: Remove): Comman
   if (!expected(expectedVersion, old?.version ?? 0))
     return versionConflict(context, `${type} ${key}`, old?.version ?? 0);
   if (old === null) return refused(context, 'not-found', `no ${type} ${key}`);
-  drop(context, old);
+  dropIndexRow(context, old);
   return done(context, null);
 }
 
-function drop(context: ApplyContext, row: IndexRow): void {
+export function dropIndexRow(context: Pick<ApplyContext, 'tables'>, row: IndexRow): void {
   context.tables.index.remove(row);
   context.tables.changes.note(row);
   count(context, row, -1);
 }
 
-function count({ tables: { counters } }: ApplyContext, row: IndexRow, delta: 1 | -1): void {
+function count({ tables }: Pick<ApplyContext, 'tables'>, row: IndexRow, delta: 1 | -1): void {
+  const { counters } = tables;
   counters.add(`index.${row.type}`, delta);
   if (!isReserved(row.key)) return;
   counters.add(`reserved.${row.type}`, delta);
@@ -88,7 +89,7 @@ function count({ tables: { counters } }: ApplyContext, row: IndexRow, delta: 1 |
 export function dropAddedMetadata(context: ApplyContext, cid: string): void {
   const row = context.tables.index.get('content_metadata', cid);
   if (row !== null && Object.hasOwn(decodeCbor(row.value) as object, 'addedAtMs'))
-    drop(context, row);
+    dropIndexRow(context, row);
 }
 
 /** Has search remove its rows of a pin that leaves no tombstone, if it has any. */

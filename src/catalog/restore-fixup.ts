@@ -3,14 +3,17 @@
  * that followed it are lost, and they may have re-added removed pins or extended expiries. Nodes
  * that return with those blocks would delete them everywhere if they trusted the old state. So the
  * fix-up drops all tombstones and postpones expiries until operators have had time to review them.
+ * It also forgets what an ipfs-cluster has listed, so that a new and empty one gets every pin.
  * It runs before the first new entry; other replicas get a snapshot.
  */
 import type { StatementSync } from 'node:sqlite';
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { encode as encodeCbor } from '../wire/cbor.ts';
+import { dropIndexRow } from './apply-index.ts';
 import { clusterScope } from './apply-operations.ts';
-import type { PinRow, TombstoneRow } from './schema.ts';
+import { clusterPinRows } from './cluster-pins.ts';
+import type { IndexRow, PinRow, TombstoneRow } from './schema.ts';
 import type { Tables } from './tables.ts';
 
 /** A new value for an existing row of the shared index. The row keeps its version and its time. */
@@ -32,7 +35,7 @@ export interface RestoreFixup {
 const pageRows = 1000;
 
 /** Yields matching rows page by page. The caller must change each so that it no longer matches. */
-function* leaving<R>(statement: StatementSync, ...args: number[]): Generator<R> {
+function* leaving<R>(statement: StatementSync, ...args: (number | string)[]): Generator<R> {
   for (;;) {
     const rows = statement.all(...args) as R[];
     if (rows.length === 0) return;
@@ -50,6 +53,13 @@ export function fixUpAfterRestore(
   const removed = tombstones.select(`ORDER BY ${page}`);
   for (const row of leaving<TombstoneRow>(removed)) tombstones.remove(row);
   counters.add('tombstones', -counters.get('tombstones'));
+  const { index: type, prefix } = clusterPinRows.range;
+  const listed = tables.index.select(
+    `WHERE type = ? AND key > ? AND key < ? ORDER BY key LIMIT ${pageRows}`,
+  );
+  // A CID is in ASCII, and sorts before the tilde.
+  for (const row of leaving<IndexRow>(listed, type, prefix, `${prefix}~`))
+    dropIndexRow({ tables }, row);
   const ending = pins.select(`WHERE expires_at_ms < ? ORDER BY expires_at_ms, ${page}`);
   let prolonged = 0;
   for (const row of leaving<PinRow>(ending, endsAtMsMin)) {

@@ -1,6 +1,8 @@
 /** What an older state says no more once a cluster goes on from it. */
 import { expect, test } from 'vitest';
+import { clusterPinRows } from '../../../src/catalog/cluster-pins.ts';
 import type { OperationRecords } from '../../../src/catalog/query-operations.ts';
+import { takeOver } from '../../../src/wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../../src/wire/command.ts';
 import { ask } from './ask.ts';
 import { cidOf, createBench, pin } from './log-writer.ts';
@@ -41,6 +43,19 @@ test('however many they are', () => {
   expect(catalog.revive({ endsAtMsMin, endsPause: false })).toBe(1500);
   expect(ask(db, 'stats')).toMatchObject({ counts: { pins: 1500, tombstones: 0 } });
   expect(ask(db, 'tombstones.list')).toMatchObject({ tombstones: [] });
+  expect(catalog.digest()).toBe(catalog.recomputedDigest());
+});
+
+test('what an ipfs-cluster has listed is forgotten, and no other row', () => {
+  const { db, run, catalog } = createBench();
+  const row = { entries: [], digests: null, writtenAtMs: 0, isOwn: false };
+  run(takeOver.put('', {}));
+  const { counts } = ask(db, 'stats') as { counts: object };
+  for (let i = 0; i < 1100; i++) run(clusterPinRows.put(cidOf(i), row));
+  catalog.revive({ endsAtMsMin, endsPause: true });
+  expect(ask(db, 'clusterPins.list', { after: null, limit: 1 })).toMatchObject({ cids: [] });
+  expect(ask(db, 'index.get', takeOver.at())).not.toBeNull();
+  expect(ask(db, 'stats')).toMatchObject({ counts });
   expect(catalog.digest()).toBe(catalog.recomputedDigest());
 });
 
