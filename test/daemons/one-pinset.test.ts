@@ -1,0 +1,102 @@
+/** One master with the engine ipfs-cluster loses no pin to its service, `adopt` or a restore. */
+import { randomBytes } from 'node:crypto';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { userOf } from './engine-cluster.ts';
+import { startKubo, startService } from './foreign-daemons.ts';
+import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
+
+const node = 'master-1';
+let fleet: SharedFleet;
+/** The text of each acknowledged file, by its CID. */
+const files = new Map<string, string>();
+
+async function add(text: string): Promise<string> {
+  const cid = await fleet.add(node, text, 1);
+  files.set(cid, text.repeat(1000));
+  return cid;
+}
+
+async function expectAllFiles(): Promise<void> {
+  const cids = [...files.keys()].sort();
+  await poll(() => fleet.pinset(node)).toEqual(cids);
+  expect(await fleet.pins(node)).toEqual(cids);
+  expect(await fleet.storedIn(node, [...files.keys()])).toEqual([...files.values()]);
+}
+
+async function whileStopped(work: () => void): Promise<void> {
+  await fleet.cli(node, 'daemon', 'stop', service);
+  work();
+  await fleet.cli(node, 'daemon', 'start', service);
+}
+
+beforeAll(async () => {
+  fleet = await createSharedFleet([node]);
+  await fleet.start();
+  await fleet.shared(node, [await add('one'), await add('two')]);
+});
+afterAll(() => fleet.cluster.end());
+
+test('a pinset that has vanished is made again, also after an add', async () => {
+  await whileStopped(() => fleet.wipePinset(node));
+  await add('three');
+  await expectAllFiles();
+});
+
+test('adopting another cluster changes no pin', async () => {
+  const kubo = await startKubo(join(fleet.cluster.dir, 'other-kubo'));
+  onTestFinished(kubo.end);
+  const other = await startService({ folder: join(fleet.cluster.dir, 'other'), kubo: kubo.url });
+  onTestFinished(other.end);
+  const theirs = await kubo.ipfs('add', '-Q', userOf(fleet.cluster).file(1, 1000));
+  await poll(
+    async () => (await fetch(`${other.url}/pins/${theirs}`, { method: 'POST' })).status,
+  ).toBe(200);
+  const ended = await fleet.run(node, 'adopt', 'ipfs-cluster', other.url, '--confirm-many');
+  expect(ended).toMatchObject({ exit: 4, err: expect.stringContaining('pin import') });
+  await expectAllFiles();
+});
+
+test("a user's kubo pin survives an unpin that the service forgets", async () => {
+  const user = userOf(fleet.cluster);
+  const cid = await user.ipfs(node, 'add', '-Q', '--cid-version=1', user.file(2, 1000));
+  const shields = () => user.ipfs(node, 'files', 'ls');
+  async function expectRestored(): Promise<void> {
+    await poll(() => fleet.pinset(node)).not.toContain(cid);
+    await poll(shields).not.toContain(`keeps-${cid}`);
+    expect(await user.kuboPins(node)).toContain(cid);
+  }
+  const restores = async (): Promise<number> => {
+    const { events } = await fleet.withClient(node, (client) => client.listEvents({ limit: 1000 }));
+    return events.filter(({ type }) => type === 'kubo-pin-restored').length;
+  };
+  await user.pin(node, cid, 1);
+  await fleet.shared(node, [cid]);
+  const before = join(fleet.cluster.dir, 'pinset-before');
+  await whileStopped(() => cpSync(fleet.pinsetFolder(node), before, { recursive: true }));
+  await user.unpin(node, cid);
+  await poll(restores).toBe(1);
+  await expectRestored();
+
+  await whileStopped(() => {
+    fleet.wipePinset(node);
+    cpSync(before, fleet.pinsetFolder(node), { recursive: true });
+  });
+  await poll(restores).toBe(2);
+  await expectRestored();
+});
+
+test('a restored cluster keeps what was restored', async () => {
+  const target = join(fleet.cluster.dir, 'target');
+  const keyFile = join(fleet.cluster.dir, 'backup.key');
+  writeFileSync(keyFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+  const key = ['--key-file', keyFile];
+  await fleet.cli(node, 'backup', '--to', target, ...key);
+  await fleet.cluster.signal(node, 'SIGTERM');
+  rmSync(fleet.cluster.node(node).data, { recursive: true });
+  await fleet.cli(node, 'restore', '--from', target, '--name', node, ...key);
+  await fleet.start();
+  await add('four');
+  await expectAllFiles();
+});
