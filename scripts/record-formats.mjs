@@ -1,6 +1,6 @@
 // Records every format, as this version writes it, into test/fixtures/formats/VERSION. Run it once
 // per release. Tests read every recording, and a recording is never replaced. It also lists the
-// commands and flags in test/fixtures/commands. It needs kubo: scripts/install-daemons.
+// commands and flags in test/fixtures/commands. It needs the daemons: scripts/install-daemons.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -19,6 +19,7 @@ if (existsSync(dir)) {
 await recordFormats(dir);
 await recordAgent(join(dir, 'agent'), 'kubo');
 await recordAgent(join(dir, 'agent-embedded'), 'embedded');
+await recordAgent(join(dir, 'agent-ipfs-cluster'), 'ipfs-cluster');
 const commands = await commandsOf((words) => runCommand(join(root, 'dist/bellwether.mjs'), words));
 writeFileSync(join(root, 'test/fixtures/commands', `${version}.txt`), `${commands.join('\n')}\n`);
 process.stdout.write(`recorded ${dir}\n`);

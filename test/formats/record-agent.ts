@@ -1,10 +1,11 @@
 /**
  * Records what a running agent stores: its data folder, a backup file, a backup target, and its
  * answers about them. The agent uses search, API tokens, settings, history, pinning requests, names
- * with their IPNS keys, rules, public pins, edits, shares and buckets.
+ * with their IPNS keys, rules, public pins, edits, shares and buckets. With the engine
+ * `ipfs-cluster`, it also shares its pins with a service.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { daemonsFolder } from '../daemons/binaries.ts';
@@ -14,6 +15,7 @@ import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { fillBuckets } from './record-buckets.ts';
 import { type Asked, fillEdits } from './record-edited-name.ts';
+import { fillFederation } from './record-federation.ts';
 import {
   createLoneMaster,
   type Engine,
@@ -96,6 +98,7 @@ async function fill(cluster: LoneMaster, run: (...args: string[]) => Promise<str
 async function exchangesOf(
   cluster: DaemonCluster,
   made: Awaited<ReturnType<typeof fill>>,
+  ofFederation: readonly Asked[],
 ): Promise<Exchange[]> {
   const own = cluster.token(name);
   const token = String(made.reader.token);
@@ -152,6 +155,7 @@ async function exchangesOf(
     { path: '/v1/names/barn/history' },
     { path: '/v1/content/@barn/hay.txt' },
     ...made.ofEdits,
+    ...ofFederation,
   ];
   const exchanges: Exchange[] = [];
   for (const { without, ...one } of asked) {
@@ -164,6 +168,20 @@ async function exchangesOf(
   return exchanges;
 }
 
+/** The status names the last backup and its target. */
+async function exchangeOfLastBackup(cluster: DaemonCluster): Promise<Exchange> {
+  const request = { path: '/status', token: cluster.token(name), inBackup: false };
+  const { status, answer } = await send(cluster, request);
+  const { snapshot, targetId, at } = (answer as { backup: Fields }).backup;
+  return { ...request, status, answer: { backup: { snapshot, targetId, at } } };
+}
+
+/** With the engine `ipfs-cluster`, the agent's own pins in kubo are holds that end by themselves. */
+async function lastingKuboPins(cluster: DaemonCluster, engine: Engine): Promise<string[]> {
+  const pins = await userOf(cluster).kuboPins(name);
+  return engine === 'ipfs-cluster' ? pins.filter((pin) => !pin.includes('bellwether:')) : pins;
+}
+
 /** An archive keeps the empty folders and the modes, which git does not. */
 function pack(folder: string, archive: string): void {
   execFileSync('tar', ['-C', folder, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
@@ -171,7 +189,7 @@ function pack(folder: string, archive: string): void {
 
 function packData(cluster: DaemonCluster, archive: string): void {
   const { data } = cluster.node(name);
-  for (const note of ['daemons/ipfs/process.json', 'update/settings.json']) {
+  for (const note of globSync(['daemons/*/process.json', 'update/settings.json'], { cwd: data })) {
     const text = readFileSync(join(data, note), 'utf8')
       .replaceAll(daemonsFolder(), '/usr/local/bin')
       .replaceAll(cluster.dir, '/srv');
@@ -223,11 +241,13 @@ export async function recordAgent(dir: string, engine: Engine, program?: string)
     cluster.start(name);
     await cluster.leader();
     await cluster.runs(name, 'ipfs');
+    const shared = engine === 'ipfs-cluster' ? await fillFederation(cluster, run) : null;
     const made = await fill(cluster, run);
-    const exchanges = await exchangesOf(cluster, made);
-    const kuboPins = await userOf(cluster).kuboPins(name);
+    const exchanges = await exchangesOf(cluster, made, shared?.asked ?? []);
+    const kuboPins = await lastingKuboPins(cluster, engine);
     await run('backup', join(dir, 'cluster.backup'), '--with-blocks');
     const target = await recordTarget(cluster, run, join(dir, 'target.tar.gz'));
+    exchanges.push(await exchangeOfLastBackup(cluster));
     await cluster.signal(name, 'SIGTERM');
     packData(cluster, join(dir, 'data.tar.gz'));
     const recording: Recording = {
@@ -237,6 +257,7 @@ export async function recordAgent(dir: string, engine: Engine, program?: string)
       exchanges,
       buckets: made.buckets,
       target,
+      ...(shared && { federation: shared.federation }),
     };
     writeFileSync(join(dir, 'answers.json'), `${JSON.stringify(recording, null, 1)}\n`);
   } finally {

@@ -10,6 +10,7 @@ import {
 } from '../daemons/daemon-cluster.ts';
 import { freePorts } from '../e2e/cluster.ts';
 import type { RecordedBuckets } from './recorded-buckets.ts';
+import type { RecordedFederation } from './recorded-federation.ts';
 
 export const name = 'master-1';
 
@@ -24,7 +25,7 @@ export interface Exchange {
   readonly inBackup: boolean;
 }
 
-export type Engine = 'embedded' | 'kubo';
+export type Engine = 'embedded' | 'kubo' | 'ipfs-cluster';
 
 export interface Recording {
   /** @default kubo */
@@ -37,6 +38,8 @@ export interface Recording {
   readonly buckets?: RecordedBuckets;
   /** What is in `target.tar.gz`. Recorded from release 0.5.0 on. */
   readonly target?: { readonly passphrase: string; readonly snapshot: string };
+  /** Recorded from release 0.6.0 on, with the engine `ipfs-cluster`. */
+  readonly federation?: RecordedFederation;
 }
 
 export interface LoneMaster extends DaemonCluster {
@@ -64,7 +67,7 @@ const gatewayPorts = new WeakMap<DaemonCluster, number>();
 export const isShareLink = ({ path }: { readonly path: string }): boolean =>
   path.startsWith('/share/');
 
-/** One master that runs kubo. The caller makes its data folder. */
+/** One master that runs kubo, and a service if its engine needs one. The caller makes its folder. */
 export async function createLoneMaster(
   options: Pick<DaemonClusterOptions, 'env' | 'programOf'> & {
     readonly engine: Engine;
@@ -76,12 +79,13 @@ export async function createLoneMaster(
   const [port = 0, s3Port = 0] = await freePorts(2);
   const s3 = options.hasS3 === true && { s3: { port: s3Port } };
   const gateway = options.hasGateway === true && { gateway: { port, host: '127.0.0.1' } };
+  const noService = options.engine !== 'ipfs-cluster' && { ipfs_cluster_service: {} };
   const cluster = await createDaemonCluster({
     ...options,
     names: [name],
     bare: [name],
     workersMayLead: true,
-    daemonsOf: () => ({ ipfs_cluster_service: {}, ipfs_cluster_follow: {} }),
+    daemonsOf: () => ({ ...noService, ipfs_cluster_follow: {} }),
     env: { ...options.env, BELLWETHER_INDEX_EMBEDDER: embeddings.url },
     more: { index: { model: 'vowels' }, ...gateway, ...s3 },
   });
