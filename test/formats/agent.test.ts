@@ -8,13 +8,16 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { loadConfig } from '../../src/node/config/config.ts';
+import { supports } from '../../src/wire/features.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
 import { completionOf } from '../e2e/s3-requests.ts';
 import type { Made } from '../e2e/shared/backup-target.ts';
 import { sampleOf } from '../tables.ts';
-import { readJson } from './readers.ts';
+import { expectFederationWorks } from './federation-checks.ts';
+import { openRecordedStores, readJson } from './readers.ts';
 import {
   createLoneMaster,
   type Exchange,
@@ -25,6 +28,7 @@ import {
   send,
 } from './recorded-agent.ts';
 import { createBucketClient, type RecordedBuckets, type S3Read } from './recorded-buckets.ts';
+import { catalogCid } from './recorded-federation.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
@@ -50,6 +54,15 @@ function clockAt(wallMs: number): { offsetMs: number; env: Record<string, string
 function unpack(archive: string, folder: string): void {
   mkdirSync(folder, { mode: 0o700 });
   execFileSync('tar', ['-C', folder, '--no-same-owner', '-xzf', archive]);
+}
+
+/** Returns a copy of the recorded data folder, which lasts until the test ends. */
+function unpackData(folder: string): string {
+  const scratch = mkdtempSync(join(tmpdir(), 'bellwether-recorded-'));
+  onTestFinished(() => rmSync(scratch, { recursive: true }));
+  const data = join(scratch, 'data');
+  unpack(join(folder, 'data.tar.gz'), data);
+  return data;
 }
 
 /** Releases did not know the size of a pin that was made by CID. The leader fills it in. */
@@ -108,6 +121,26 @@ async function expectBucketsWork(url: string, buckets: RecordedBuckets, clockOff
   expect((await s3.must('GET /barn/loft/new.txt')).text).toBe('new');
   for (const read of buckets.reads.filter(({ sha256 }) => sha256 !== undefined))
     expect(await s3.read(read.key, read.request)).toMatchObject(read);
+
+  if (buckets.publicObject === undefined) return;
+  const { bucket, key } = buckets.publicObject;
+  await s3.must(`DELETE /${bucket}?policy`);
+  expect((await s3.send('anonymous', `GET /${bucket}/${key}`)).status).toBe(403);
+}
+
+/** An edit continues the recorded run of edits, and keeps the files of that run. */
+async function expectEditsGoOn(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
+  const token = cluster.token(name);
+  const text = 'Born in June.';
+  const body = { changes: [{ type: 'put', path: 'lambs/d.txt', text }] };
+  const edit = await send(cluster, { path: '/v1/names/herd/files', token, body });
+  expect(edit.status, JSON.stringify(edit.answer)).toBe(200);
+  const read = await send(cluster, { path: '/v1/content/@herd/lambs/d.txt', token });
+  expect(read).toEqual({ status: 200, answer: text });
+  await expectSameAnswers(
+    cluster,
+    exchanges.filter(({ path }) => path.startsWith('/v1/content/@herd/')),
+  );
 }
 
 test('some agent is recorded', () => {
@@ -116,9 +149,10 @@ test('some agent is recorded', () => {
 
 describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder)), folder]))(
   'the %s of release %s',
-  (_, __, folder) => {
+  (_, release, folder) => {
     const recording = readJson(join(folder, 'answers.json')) as Recording;
     const { engine = 'kubo', endedAtMs, kuboPins, exchanges, buckets, target } = recording;
+    const { federation } = recording;
     const hasGateway = exchanges.some(isShareLink);
     const { env, offsetMs } = clockAt(endedAtMs);
     const backedUp = exchanges.filter(({ inBackup }) => inBackup).map(withoutPinExpiries);
@@ -179,6 +213,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       );
       if (buckets === undefined || target === undefined) return;
       await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
+      await expectEditsGoOn(cluster, exchanges);
 
       const { path, run } = openTarget(cluster, target.passphrase);
       const next = await run<Made>('backup', '--to', path, '--existing');
@@ -187,6 +222,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       expect(next.sentBlocks).toBeLessThan(20);
       const snapshots = [next.snapshot, target.snapshot].map((id) => ({ id, isIntact: true }));
       expect(await run('backup', 'verify', '--from', path)).toMatchObject({ snapshots });
+      if (federation !== undefined) await expectFederationWorks(cluster, federation);
     });
 
     if (restoredFiles.includes(folder))
@@ -202,16 +238,52 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
     if (buckets === undefined || target === undefined) return;
 
     test('its store has leases of the edited names', () => {
-      const scratch = mkdtempSync(join(tmpdir(), 'bellwether-leases-'));
-      onTestFinished(() => rmSync(scratch, { recursive: true }));
-      const data = join(scratch, 'data');
-      unpack(join(folder, 'data.tar.gz'), data);
-      const store = engine === 'kubo' ? 'content/kubo' : 'content';
+      const data = unpackData(folder);
+      const store = engine === 'embedded' ? 'content' : 'content/kubo';
       const db = new DatabaseSync(join(data, store, 'content.sqlite'));
       const leased = db.prepare('SELECT name FROM leases WHERE at_index > 0').all();
       db.close();
       expect(leased.map((row) => row.name)).toEqual(expect.arrayContaining(['barn', 'herd']));
     });
+
+    if (supports(release, 'name-allocations')) {
+      test("its catalog has the holders' positions of the buckets", async () => {
+        const { peerId, stores } = await openRecordedStores(unpackData(folder));
+        onTestFinished(() => stores.close());
+        for (const bucket of ['barn', 'wool']) {
+          const { value } = await stores.catalog.query('edits.base', { name: bucket });
+          expect(value.pin).toMatchObject({
+            allocation: { peers: [peerId] },
+            positions: { stored: [peerId], head: { close: [], failingSinceMs: {} } },
+          });
+        }
+      });
+
+      test('its data folder gives a start without a file its engine and daemons', () => {
+        const flags = { data: unpackData(folder), role: 'master' };
+        expect(loadConfig({ file: null, env: {}, flags })).toMatchObject({
+          content: { engine },
+          daemons: { ipfs: { mode: 'managed', network: 'local' } },
+        });
+      });
+    }
+
+    if (federation !== undefined)
+      test('its catalog has a row for each shared pin, and a tombstone for each removed one', async () => {
+        const { stores } = await openRecordedStores(unpackData(folder));
+        onTestFinished(() => stores.close());
+        const { ours, theirs, removed } = federation;
+        const cids = [...[...ours, ...theirs].map(({ cid }) => cid), ...removed].map(catalogCid);
+        const rowOf = (cid: string, isOwn: boolean) => ({
+          pin: { cid: catalogCid(cid) },
+          row: { entries: [{ cid }], digests: { name: expect.any(String) }, isOwn },
+        });
+        expect((await stores.catalog.query('clusterPins.get', { cids })).value).toMatchObject([
+          ...ours.map(({ cid }) => rowOf(cid, true)),
+          ...theirs.map(({ cid }) => rowOf(cid, false)),
+          ...removed.map(() => ({ pin: null, row: null, hasTombstone: true })),
+        ]);
+      });
 
     if (restoredTargets.includes(folder))
       test('its target verifies, and restores completely', async () => {

@@ -50,21 +50,7 @@ export async function readFolder(recorded: string): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-formats-'));
   try {
     cpSync(recorded, dir, { recursive: true });
-    const folder = openDataFolder(dir);
-    const node = folder.node();
-    folder.release();
-    if (node?.state !== 'member') throw new Error(`${recorded} belongs to no member`);
-    const { peerId } = await loadIdentity(dir, { create: false });
-    const stores = await openStores({
-      catalogDir: folder.catalogDir,
-      log: {
-        dir: folder.logDir,
-        clusterId: node.clusterId,
-        epoch: node.epoch,
-        identity: peerId,
-        mustExist: true,
-      },
-    });
+    const { folder, node, peerId, stores } = await openRecordedStores(dir);
     const events = await openEventStore({ dir: folder.eventsDir });
     try {
       await stores.catalog.verify();
@@ -91,6 +77,21 @@ export async function readFolder(recorded: string): Promise<unknown> {
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
+}
+
+/** Opens the stores of an unpacked data folder. The caller closes them. */
+export async function openRecordedStores(dir: string) {
+  const folder = openDataFolder(dir);
+  const node = folder.node();
+  folder.release();
+  if (node?.state !== 'member') throw new Error(`${dir} belongs to no member`);
+  const { peerId } = await loadIdentity(dir, { create: false });
+  const { clusterId, epoch } = node;
+  const stores = await openStores({
+    catalogDir: folder.catalogDir,
+    log: { dir: folder.logDir, clusterId, epoch, identity: peerId, mustExist: true },
+  });
+  return { folder, node, peerId, stores };
 }
 
 /** What a recorded snapshot of the catalog holds. */
