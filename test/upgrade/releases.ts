@@ -9,7 +9,10 @@ export const releasedCommits = {
   '0.3.0': 'b188ba50',
   '0.4.0': '27eccfe7',
   '0.5.0': 'd455cfe3',
+  '0.6.0': '9d01df4c',
 } as const;
+
+export type Released = keyof typeof releasedCommits;
 
 /** Builds the commit unless it is cached, and returns the path of its program. */
 export function programOfCommit(commit: string): string {

@@ -13,7 +13,7 @@ import { addFile, copiesWhere } from '../e2e/pins.ts';
 import { rowFileIn } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex } from '../e2e/writer.ts';
 import { createNameLoad } from './name-load.ts';
-import { programOfCommit, releasedCommits } from './releases.ts';
+import { programOfCommit, type Released, releasedCommits } from './releases.ts';
 import { metricsOf, routesOf, statusFieldsOf } from './surface.ts';
 
 const names = ['master-1', 'worker-1', 'worker-2'];
@@ -23,41 +23,51 @@ const deadlineMs = 60_000;
 
 export interface Upgraded {
   readonly cluster: Cluster;
-  /** The nodes that start with the current build. */
-  readonly upgraded: Set<string>;
-  /** Has the released program get a certificate for this node. */
+  /** The nodes that start with a released program. The others start with the current build. */
+  readonly programs: Map<string, string>;
+  /** Has the node's program get a certificate for it. */
   enrol(name: string): Promise<void>;
 }
 
 /** Starts a cluster whose folders only the released version has written. */
 async function startReleased(released: string): Promise<Upgraded> {
-  const upgraded = new Set<string>();
+  const programs = new Map([...names, newcomer].map((name) => [name, released]));
   const cluster = await createCluster({
     names: [...names, newcomer],
     bare: [...names, newcomer],
     timing: { holdMs: 1000 },
-    programOf: (name) => (upgraded.has(name) ? undefined : released),
+    programOf: (name) => programs.get(name),
   });
   onTestFinished(() => cluster.stop());
-  const run = async (...args: string[]): Promise<string> => {
-    const { exit, out, err } = await runCommand(released, args);
+  const run = async (name: string, ...args: string[]): Promise<string> => {
+    const { exit, out, err } = await runCommand(programs.get(name) ?? cluster.program, args);
     expect(exit, err).toBe(0);
     return out.trim();
   };
   const { url, data } = cluster.node('master-1');
-  await run('init', '--name', 'master-1', '--data', data);
+  await run('master-1', 'init', '--name', 'master-1', '--data', data);
   cluster.start('master-1');
   await cluster.leader();
   async function enrol(name: string): Promise<void> {
-    const token = await run('token', 'create', '--role', 'worker', '--url', url, '--data', data);
-    await run('join', token, '--name', name, '--data', cluster.node(name).data, '--no-start');
+    const token = await run(
+      name,
+      'token',
+      'create',
+      '--role',
+      'worker',
+      '--url',
+      url,
+      '--data',
+      data,
+    );
+    await run(name, 'join', token, '--name', name, '--data', cluster.node(name).data, '--no-start');
   }
   for (const name of names.slice(1)) {
     await enrol(name);
     cluster.start(name);
   }
   await cluster.voters(3);
-  return { cluster, upgraded, enrol };
+  return { cluster, programs, enrol };
 }
 
 /** The routes, status fields and metrics that any node of the cluster shows. */
@@ -93,11 +103,11 @@ const allHealthy = (cluster: Cluster) =>
     { deadlineMs, seen: () => Promise.all(names.map(cluster.status)) },
   );
 
-export async function upgradeFrom(release: keyof typeof releasedCommits): Promise<Upgraded> {
+export async function upgradeFrom(release: Released): Promise<Upgraded> {
   const lacksRows = !supports(release, 'block-rows');
   const released = programOfCommit(releasedCommits[release]);
   const started = await startReleased(released);
-  const { cluster, upgraded } = started;
+  const { cluster, programs } = started;
   const load = createNameLoad(cluster, released, {
     syncs: supports(release, 'names'),
     edits: supports(release, 'edits'),
@@ -175,7 +185,7 @@ export async function upgradeFrom(release: keyof typeof releasedCommits): Promis
       await moreWrites();
       // Rows wait until every member can read them.
       if (lacksRows) expect(nodesWithRows()).toEqual([]);
-      upgraded.add(name);
+      programs.delete(name);
       cluster.start(name);
       await cluster.voters(3);
       await cluster.leads('master-1');
