@@ -16,7 +16,7 @@ import { jsonOf, runCommand } from '../e2e/command.ts';
 import { completionOf } from '../e2e/s3-requests.ts';
 import type { Made } from '../e2e/shared/backup-target.ts';
 import { sampleOf } from '../tables.ts';
-import { expectFederationWorks } from './federation-checks.ts';
+import { expectFederationWorks, expectPinsOutlastService } from './federation-checks.ts';
 import { openRecordedStores, readJson } from './readers.ts';
 import {
   createLoneMaster,
@@ -233,6 +233,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         const restored = await runCommand(cluster.program, words, { env });
         expect(restored.exit, restored.err).toBe(0);
         await expectAnswers(cluster, backedUp.map(underNewCa).map(withoutKeyState));
+        if (federation !== undefined) await expectPinsOutlastService(cluster, federation);
       });
 
     if (buckets === undefined || target === undefined) return;
@@ -285,6 +286,16 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         ]);
       });
 
+    if (federation !== undefined)
+      test('its data folder keeps every pin if the service has lost its datastore', async () => {
+        const cluster = await createMaster();
+        const { data } = cluster.node(name);
+        unpack(join(folder, 'data.tar.gz'), data);
+        rmSync(join(data, 'daemons/ipfs_cluster_service/home/pebble'), { recursive: true });
+        await expectAnswers(cluster, exchanges);
+        await expectPinsOutlastService(cluster, federation);
+      });
+
     if (restoredTargets.includes(folder))
       test('its target verifies, and restores completely', async () => {
         const cluster = await createMaster();
@@ -297,6 +308,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
           problems: [],
         });
         await expectAnswers(cluster, backedUp.map(underNewCa));
+        if (federation !== undefined) await expectPinsOutlastService(cluster, federation);
         await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
       });
   },

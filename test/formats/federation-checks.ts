@@ -65,3 +65,16 @@ export async function expectFederationWorks(
     [removedThere, removedHere],
   );
 }
+
+/** A service that has never had the recorded pins costs none of them. */
+export async function expectPinsOutlastService(
+  cluster: DaemonCluster,
+  { ours, theirs, removed }: RecordedFederation,
+): Promise<void> {
+  await expectMirrorRuns(cluster);
+  for (const { cid, text } of [...ours, ...theirs]) {
+    expect(await pinStatusOf(cluster, cid)).toBe(200);
+    expect(await get(cluster, `/v1/content/${cid}`)).toEqual({ status: 200, answer: text });
+  }
+  for (const cid of removed) expect(await pinStatusOf(cluster, cid)).toBe(404);
+}
