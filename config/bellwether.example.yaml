@@ -12,6 +12,7 @@ httpHost: 127.0.0.1
 httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
+readToken: auto # always: local reads need a token too; set it behind a reverse proxy
 http:
   # tls: # the HTTP, MCP, S3 and clusterApi ports then speak only TLS; reloaded on change
   #   certFile: /etc/bellwether/tls/fullchain.pem

@@ -14,4 +14,5 @@ afterAll(cluster.stop);
 describe('adopted requests', async () => void (await import('./shared/adopted-requests.ts')));
 describe("kubo's files", async () => void (await import('./shared/kubo-files.ts')));
 describe('share links', async () => void (await import('./shared/share-links.ts')));
+describe('proxies', async () => void (await import('./shared/proxies.ts')));
 describe('frequent versions', async () => void (await import('./shared/frequent-versions.ts')));

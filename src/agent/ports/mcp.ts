@@ -35,6 +35,7 @@ export async function serveMcp(
       token: agent.token,
       access: agent.access,
       openProbes: false,
+      readToken: config.readToken,
       clientFor: (token) => {
         const own = agent.access.certificate?.current().leaf.toString();
         return connect({ url, token, tls: own === undefined ? undefined : trustOf([own], own) });

@@ -51,6 +51,7 @@ export function createPorts(
       port,
       names: config.httpHosts,
       openProbes: dialect === undefined && config.openProbes,
+      readToken: config.readToken,
       version,
       gateway: gateway.current()?.address,
       publicAddress: agent.publicAddress,

@@ -2,9 +2,10 @@
  * Access control, checked before a body is read. `Host` must be one of this node's names, which
  * defeats DNS rebinding. Pages of other sites cannot write, and can load only content whose CID
  * they know. The token is required for writes, and for everything when the server listens beyond
- * loopback. It is the node's own token, or an API token whose scope covers the route. A token for
- * one name is refused wherever a route is not opened to it. An API token is checked again, against
- * the leader, before a change begins and each time it is proposed.
+ * loopback; `read-token.ts` has the rule for reads on loopback. It is the node's own token, or an
+ * API token whose scope covers the route. A token for one name is refused wherever a route is not
+ * opened to it. An API token is checked again, against the leader, before a change begins and each
+ * time it is proposed.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
@@ -16,9 +17,11 @@ import { AgentError } from '../../base/error.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
 import { type AccessServices, beyondName, type Caller, checkScope } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
+import type { ReadToken } from '../../node/config/schema.ts';
 import { isLoopback } from '../../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
 import type { NameOpening } from './name-tokens.ts';
+import { tokenReasonOf } from './read-token.ts';
 
 /** The name in a Host header: lower case, without port and brackets; null if it is malformed. */
 export function hostNameOf(header: string | undefined): string | null {
@@ -38,6 +41,8 @@ export interface AccessRules {
   readonly access: Omit<AccessServices, 'audit'>;
   /** Serve probes and metrics without a token, under any host name. */
   readonly openProbes: boolean;
+  /** Which reads need the token. @default auto */
+  readonly readToken?: ReadToken;
   /** Refuse a wrong token also where none is needed. */
   readonly refusesWrongTokens?: boolean;
 }
@@ -181,16 +186,25 @@ export function createAccess(rules: AccessRules): Access {
     );
   }
 
+  function reasonOnLoopback({ method, url, headers, raw }: FastifyRequest): string | null {
+    const hostName = hostNameOf(headers.host);
+    const read = { method, url, headers, hostName, httpVersion: raw.httpVersion };
+    return tokenReasonOf(read, rules.readToken ?? 'auto');
+  }
+
   async function identify(request: FastifyRequest, write: boolean): Promise<Caller | null> {
     const given = tokenOf(request);
     if (given !== undefined && isOwnToken(given)) return owner;
     // An API token is checked even where none is needed, so that its holder learns of its end.
     if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
     const isWrong = given !== undefined && rules.refusesWrongTokens === true;
-    if (!write && !beyondLoopback && !isWrong) return null;
+    const mayBeFree = !write && !beyondLoopback && !isWrong;
+    const reason = mayBeFree ? reasonOnLoopback(request) : null;
+    if (mayBeFree && reason === null) return null;
+    const fault = given === undefined ? 'no token was sent' : 'the token is wrong';
     throw new AgentError(
       'unauthorized',
-      `${given === undefined ? 'no token was sent' : 'the token is wrong'}: send ` +
+      `${fault}${reason === null ? '' : `, and ${reason}`}: send ` +
         "'Authorization: Bearer TOKEN'; it is in the file http.token of the node's data folder, " +
         "or comes from 'bellwether api-token create'",
     );

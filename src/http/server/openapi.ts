@@ -144,7 +144,7 @@ export function openApiOf(routes: readonly Route[], version: string) {
       'x-effect': effectOf(route),
       parameters: parametersOf(route),
       responses: answersOf(route),
-      // A read needs the token beyond loopback, and when its body requests a change.
+      // A read needs the token beyond loopback or a proxy, and when its body requests a change.
       security: [...(route.access === 'read' ? [{}] : []), { token: [scopeOf(route)] }],
     };
     const requestBody = bodyOf(route);

@@ -10,6 +10,7 @@ import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
+import type { ReadToken } from '../../node/config/schema.ts';
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
 import { createAccess, isEmbeddable, onlyNameOf } from './access.ts';
@@ -53,6 +54,8 @@ export interface HttpServerOptions {
   readonly names: readonly string[];
   /** Serve `/livez`, `/readyz`, `/leader` and `/metrics` without a token. @default false */
   readonly openProbes?: boolean;
+  /** Which reads need the token. @default auto */
+  readonly readToken?: ReadToken;
   readonly version: string;
   /** Where this node's public gateway is, if it has one. */
   readonly gateway?: PublicGateway | null | undefined;
@@ -147,6 +150,7 @@ export function createHttpServer(
     token: agent.token,
     access: agent.access,
     openProbes,
+    readToken: options.readToken ?? 'auto',
     refusesWrongTokens: dialect !== undefined,
   });
   const gate = createReadGate();

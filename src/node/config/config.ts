@@ -105,6 +105,7 @@ function defaults(): Record<string, unknown> {
     httpPort: 9099,
     httpHosts: [],
     openProbes: false,
+    readToken: 'auto',
     http: {},
     meshHost: anyHost,
     meshPort: 4101,

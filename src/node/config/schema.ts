@@ -112,6 +112,10 @@ const contentSchema = z.strictObject({
 
 const pemFile = z.string('must be the path of a PEM file').min(1);
 
+/** `auto`: those that show a proxy. `beyond-loopback`: none. */
+const readTokenSchema = z.enum(['auto', 'always', 'beyond-loopback']);
+export type ReadToken = z.infer<typeof readTokenSchema>;
+
 const httpSchema = z.strictObject({
   /** With it the HTTP and MCP ports speak only TLS. The files are reloaded when they change. */
   tls: z.strictObject({ certFile: pemFile, keyFile: pemFile }).nullable().default(null),
@@ -154,6 +158,8 @@ export const configSchema = z.strictObject({
   httpHosts: z.array(headerHost).max(32),
   /** `/livez`, `/readyz`, `/leader` and `/metrics` need no token. @default false */
   openProbes: z.boolean(),
+  /** Which reads on a loopback port need the token. @default auto */
+  readToken: readTokenSchema,
   http: httpSchema,
   /** Address the mesh listens on. @default 0.0.0.0 */
   meshHost: listenHost,

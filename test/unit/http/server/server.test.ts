@@ -114,12 +114,14 @@ describe('the port for administration is open neither to the network nor to any 
     ['localhost:9099', 200],
     ['127.0.0.1:9099', 200],
     ['[::1]:9099', 200],
-    ['Node7.Flock:80', 200],
-    ['node7.flock.', 200],
+    ['Node7.Flock:80', 401],
+    ['node7.flock.', 401],
     ['a b', 403],
   ])('Host %s answers %i', async (host, status) => {
     const { server } = portOf(createTestAgent(), { names: ['node7.flock'] });
     expect((await server.inject({ url: '/status', headers: { host } })).statusCode).toBe(status);
+    const withToken = await server.inject({ url: '/status', headers: { host, ...auth } });
+    expect(withToken.statusCode).toBe(status === 401 ? 200 : status);
   });
 
   test('the name that the port listens on is one of ours', async () => {

@@ -41,6 +41,7 @@ describe('sources', () => {
       httpHost: '127.0.0.1',
       httpPort: 9099,
       openProbes: false,
+      readToken: 'auto',
       mdns: false,
       startCluster: false,
       workersMayLead: true,

@@ -1,0 +1,43 @@
+/**
+ * Decides whether a read needs the token. A port on loopback trusts the programs of its machine,
+ * but a reverse proxy there passes on the requests of others. A proxy that leaves no sign can't be
+ * told from a program, so the setting `readToken: always` ends that trust.
+ */
+import type { IncomingHttpHeaders } from 'node:http';
+import type { ReadToken } from '../../node/config/schema.ts';
+import { isLoopback } from '../../system/loopback.ts';
+
+export interface LoopbackRead {
+  readonly method: string;
+  readonly url: string;
+  readonly httpVersion: string;
+  readonly headers: IncomingHttpHeaders;
+  /** The name in its `Host` header, or null. */
+  readonly hostName: string | null;
+}
+
+const forwarding =
+  /^(via|(x-(original-)?)?forwarded(-.+)?|x-real-ip|.+-(client|connecting)-ip|x-envoy-.+)$/;
+
+const healthProbe = /^\/(livez|readyz(\/\w+)?|leader)\/?(\?|$)/;
+/** Their bodies name pins, so only their status codes are open. */
+const detailedProbe = /^\/(status|safe-to-stop)\/?(\?|$)/;
+
+const isProbe = ({ method, url }: LoopbackRead): boolean =>
+  healthProbe.test(url) || ((method === 'HEAD' || method === 'OPTIONS') && detailedProbe.test(url));
+
+function signOfProxy({ headers, hostName, httpVersion }: LoopbackRead): string | null {
+  const header = Object.keys(headers).find((name) => forwarding.test(name));
+  if (header !== undefined) return `has the header ${header}`;
+  // By default nginx sends a loopback Host and no such header, but speaks HTTP/1.0.
+  if (httpVersion === '1.0') return 'uses HTTP/1.0';
+  return hostName !== null && isLoopback(hostName) ? null : 'has a Host that is not loopback';
+}
+
+/** Why a read on a loopback port needs the token, or null if it needs none. */
+export function tokenReasonOf(read: LoopbackRead, setting: ReadToken): string | null {
+  if (setting === 'beyond-loopback' || isProbe(read)) return null;
+  if (setting === 'always') return "'readToken' is always";
+  const sign = signOfProxy(read);
+  return sign && `the request ${sign}, so it may come through a proxy`;
+}
