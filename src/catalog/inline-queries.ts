@@ -20,6 +20,7 @@ export const inlineQueries: ReadonlySet<QueryName> = new Set([
   'edits.oldestTicket',
   'public.has',
   'public.byCid',
+  'public.siteByCid',
   'monitoring.changed',
   'ballots.get',
   'operations',

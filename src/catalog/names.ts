@@ -248,6 +248,10 @@ export function* allNames(db: DatabaseSync): Generator<NameRecord> {
   for (const { names } of allPages((after) => namesList(db, { after }))) yield* names;
 }
 
+/** Whether the owner has published the name. What only a bucket policy made public is data. */
+export const isSite = (settings: NameSettings): boolean =>
+  settings.public && settings.bucketPolicy?.madePublic !== true;
+
 /** A policy alone makes no IPNS key, since S3 can't delete a bucket that has one. */
 const staysKeyless = ({ bucketPolicy, ipns, listing }: NameSettings): boolean =>
   bucketPolicy?.madePublic === true && ipns === null && !listing;

@@ -11,7 +11,15 @@ import { reservedPrefix } from '../wire/reserved-keys.ts';
 import type { Row } from '../wire/row.ts';
 import { defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
-import { allNames, type Fallback, fallbackOf, namesGet, type PublicAction } from './names.ts';
+import {
+  allNames,
+  type Fallback,
+  fallbackOf,
+  isSite,
+  type NameSettings,
+  namesGet,
+  type PublicAction,
+} from './names.ts';
 import { allPages, defineQuery, pageLimitMax } from './query.ts';
 import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
@@ -24,12 +32,17 @@ export const publicPinsMax = 10_000;
 const marks = (row: Row<z.infer<typeof markSchema>> | null, pin: PinRecord | null): boolean =>
   pin !== null && row?.value.createdIndex === pin.createdIndex;
 
-function isPublicRoot(db: DatabaseSync, cid: CidText, isByCid = false): boolean {
+/** `counts` chooses among the public names. */
+function isPublicRoot(
+  db: DatabaseSync,
+  cid: CidText,
+  counts: (settings: NameSettings) => boolean = () => true,
+): boolean {
   const row = readRow(db, markRows, cid);
   if (row !== null && marks(row, pinsGet(db, { cid }))) return true;
   const isCurrent = namesHolding(db, cid).some((name) => {
     const record = namesGet(db, { name });
-    if (record === null || (isByCid && !record.settings.listing)) return false;
+    if (record === null || !counts(record.settings)) return false;
     return record.settings.public && record.versions[0].cid === cid;
   });
   return isCurrent && pinsGet(db, { cid }) !== null;
@@ -42,7 +55,12 @@ export const publicHas = defineQuery(z.object({ cid: z.string() }), (db, { cid }
 
 /** Whether visitors may start at this root's CID. A name without listings is reached by name. */
 export const publicByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
-  isPublicRoot(db, cid, true),
+  isPublicRoot(db, cid, ({ listing }) => listing),
+);
+
+/** The same, without the names that only a bucket policy has made public. */
+export const publicSiteByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
+  isPublicRoot(db, cid, (settings) => settings.listing && isSite(settings)),
 );
 
 /** The CIDs that are the root of something public. */

@@ -23,7 +23,7 @@ import {
   namesWithSurplus,
 } from './names.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
-import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
+import { publicAmong, publicByCid, publicHas, publicList, publicSiteByCid } from './public.ts';
 import type { Query } from './query.ts';
 import { editsBase, editsOldestTicket, editsRows, leasesFacts } from './query-edits.ts';
 import { federationGet } from './query-federation.ts';
@@ -144,6 +144,7 @@ const table = {
   'tree.searched': treeSearched,
   'public.has': publicHas,
   'public.byCid': publicByCid,
+  'public.siteByCid': publicSiteByCid,
   'public.among': publicAmong,
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,

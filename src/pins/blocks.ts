@@ -18,6 +18,8 @@ export const pinCidCharactersMax = 128;
 
 /** The blocks at and below the CID of one request. */
 export interface Blocks {
+  /** Set if only a bucket policy has made them public, so that they are no site. */
+  readonly isData?: boolean;
   load(cid: CID): Promise<Uint8Array>;
   /** Lets later requests start at the links of this block. */
   rememberLinks(cid: CID, bytes: Uint8Array): void;

@@ -8,7 +8,7 @@ import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { NameRecord } from '../catalog/names.ts';
+import { isSite, type NameRecord } from '../catalog/names.ts';
 import { cidText, inlineBytes } from '../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../content/ipns/ipns-id.ts';
 import { type Fresh, localRead } from '../pins/api.ts';
@@ -60,6 +60,9 @@ export function createPublicContent(deps: Deps): PublicContent {
     cid.length <= pinCidCharactersMax &&
     cached(cid, (): Promise<Fresh<boolean>> => deps.query('public.byCid', { cid }, localRead));
 
+  const isSiteRoot = (cid: CidText): Promise<boolean> =>
+    cached(`site ${cid}`, () => deps.query('public.siteByCid', { cid }, localRead));
+
   async function list(): Promise<void> {
     const { value, appliedIndex } = await deps.query('public.list', {}, localRead);
     listed = { appliedIndex, atMs: performance.now() };
@@ -99,6 +102,13 @@ export function createPublicContent(deps: Deps): PublicContent {
     return root;
   }
 
+  /** `root` has the block. A site that has it too was published with it, and so wins. */
+  async function isInSite(cid: CID, root: CidText): Promise<boolean> {
+    if (await isSiteRoot(root)) return true;
+    for (const other of index.rootsOf(cid)) if (await isSiteRoot(other)) return true;
+    return false;
+  }
+
   async function loadBelow(root: CidText, cid: CID): Promise<Uint8Array> {
     const key = cidText(cid);
     const known = cache.get(key);
@@ -136,7 +146,7 @@ export function createPublicContent(deps: Deps): PublicContent {
   }
 
   /** An edit may have unpinned the state since the name was read. Its blocks outlast the pin. */
-  const openVersionOf =
+  const openStateOf =
     ({ name, versions: [current] }: NameRecord): OpenBlocks =>
     async (start, signal) => {
       try {
@@ -148,6 +158,13 @@ export function createPublicContent(deps: Deps): PublicContent {
       }
     };
 
+  const openVersionOf =
+    (record: NameRecord): OpenBlocks =>
+    async (start, signal) => ({
+      ...(await openStateOf(record)(start, signal)),
+      isData: !isSite(record.settings),
+    });
+
   return {
     rootOf,
     isRoot: isPublic,
@@ -157,7 +174,8 @@ export function createPublicContent(deps: Deps): PublicContent {
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;
-      return blocksBelow(root, signal);
+      const isData = root !== null && !(await isInSite(start, root));
+      return { ...blocksBelow(root, signal), isData };
     },
     close: () => {
       isClosed = true;

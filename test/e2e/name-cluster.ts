@@ -38,7 +38,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
     logLevel: 'info',
     configOf: (node) => ({
       clusterApi: { proxyPort: portsOf(node).kubo },
-      gateway: { port: portsOf(node).gateway, host: '127.0.0.1' },
+      gateway: { port: portsOf(node).gateway, host: '127.0.0.1', domain: 'example.org' },
       s3: { port: portsOf(node).s3 },
       index: { enabled: isIndexed },
     }),
@@ -65,6 +65,8 @@ export async function createNameCluster({ isIndexed = false } = {}) {
   }
 
   const s3Url = (node: NodeName): string => `http://127.0.0.1:${portsOf(node).s3}`;
+
+  const gatewayUrl = (node: NodeName): string => `http://127.0.0.1:${portsOf(node).gateway}`;
 
   async function createKey(node: NodeName, fields: object = {}): Promise<S3Key & { id: string }> {
     const body = { scope: 'write', s3: true, ...fields };
@@ -143,7 +145,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
 
   const catalogRows = (node: NodeName) => catalogRowsIn(cluster.node(node).data);
 
-  const requests = { ask, must, s3Url, createKey, catchUp, rootOf, read, sync };
+  const requests = { ask, must, gatewayUrl, s3Url, createKey, catchUp, rootOf, read, sync };
   const stored = { storeOf, holdersOf, copied, catalogRows };
   return { cluster, ready, startAll, lead, setFull, ...requests, ...stored };
 }

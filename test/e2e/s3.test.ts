@@ -130,6 +130,68 @@ test('a policy opens a busy bucket on every node, until it or `public` is taken 
   }
 });
 
+test('a bucket that only a policy made public is data at the gateway, until `--public`', async () => {
+  const page = '<html><script>document.title = "ran"</script></html>';
+  const objects = {
+    'u/3f9c': [page, 'image/png'],
+    'index.html': [page, 'text/html'],
+    'a.pdf': ['%PDF-1.4', 'application/pdf'],
+    _redirects: ['/away https://example.net/ 302', 'text/plain'],
+    _headers: ['/*\n  X-Visitor: yes', 'text/plain'],
+  } as const;
+  await put('worker-1', '/avatars');
+  for (const [path, [body, type]] of Object.entries(objects))
+    await put('worker-1', `/avatars/${path}`, { body, headers: { 'content-type': type } });
+  await put('worker-1', '/avatars?policy', { body: policyOf('avatars') });
+
+  /** `url` begins with a host. */
+  async function visit(url: string, more = {}) {
+    const at = url.indexOf('/');
+    const sending = { headers: { host: url.slice(0, at), ...more } };
+    const gateway = control.gatewayUrl('worker-1');
+    const { status, headers, text } = await sendUnsigned(gateway, `GET ${url.slice(at)}`, sending);
+    const { 'content-type': type, 'content-security-policy': policy, etag } = headers;
+    return { status, type, policy, etag, text, own: headers['x-visitor'] };
+  }
+
+  const data = { status: 200, type: 'image/png', policy: 'sandbox', text: page, own: undefined };
+  async function expectData(base: string): Promise<void> {
+    for (const query of ['', '?filename=a.html'])
+      expect(await visit(`${base}/u/3f9c${query}`), base).toMatchObject(data);
+    expect(await visit(`${base}/index.html`), base).toMatchObject({ ...data, type: 'text/html' });
+    expect(await visit(`${base}/a.pdf`), base).toMatchObject({ status: 200, policy: undefined });
+    expect((await visit(`${base}/away`)).status, base).toBe(404);
+    expect((await visit(`${base}/`)).text, base).not.toBe(page);
+  }
+
+  await expectData('avatars.example.org');
+  await expectData('127.0.0.1/ipns/avatars');
+  // Listings open its CIDs, and give it an IPNS key.
+  await command('name', 'set', 'avatars', '--listing', '--domain', 'img.example.com');
+  const ipnsOf = async () => (await must('worker-1', 'GET /v1/names/avatars')).json.ipns;
+  await eventually('the name has a key', async () => ((await ipnsOf()) ? null : 'none'));
+  const root = await rootOf('worker-1', 'avatars');
+  const origins = [
+    'avatars.example.org',
+    'img.example.com',
+    `${await ipnsOf()}.ipns.example.org`,
+    `${root}.ipfs.example.org`,
+  ];
+  for (const base of [...origins, `127.0.0.1/ipfs/${root}`]) await expectData(base);
+  const { etag } = await visit('avatars.example.org/u/3f9c');
+  const object = /\w+/.exec(`${etag}`)?.[0];
+  expect(await visit(`${object}.ipfs.example.org/`)).toMatchObject(data);
+
+  await command('name', 'set', 'avatars', '--public');
+  const site = { status: 200, type: 'text/html', policy: undefined, text: page, own: 'yes' };
+  for (const base of origins) {
+    expect(await visit(`${base}/`), base).toMatchObject(site);
+    expect(await visit(`${base}/u/3f9c`, { 'if-none-match': etag }), base).toMatchObject(site);
+    expect((await visit(`${base}/away`)).status, base).toBe(302);
+  }
+  await command('name', 'set', 'avatars', '--no-public');
+});
+
 test('an emptied bucket comes back with a rollback, until its versions are too old', async () => {
   await put('master-1', '/history');
   for (const name of ['a', 'b/c'])

@@ -4,10 +4,12 @@ import { AgentError } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
+import { entryNodeOf } from '../../content/formats/objects/stored-object.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
 import { collected, sendBytes, started } from '../server/byte-range.ts';
 import { isPlainName, linkTargetOf, tarOf, zipOf } from './archives.ts';
 import { encodingFor } from './compression.ts';
+import { dataTypeOf, needsSandbox } from './data-headers.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { formatTypes } from './formats.ts';
 import { folderPage } from './pages.ts';
@@ -43,10 +45,27 @@ async function servedTypeOf(found: Found, file: Entry, name: string): Promise<st
   return given || typeOf(found, file, typedAs);
 }
 
+/** Neither the bytes nor a visitor's query change the type of data. */
+async function sendData(found: Found, file: Entry, name: string): Promise<unknown> {
+  const { reply, query, blocks, target } = found;
+  const node = await entryNodeOf(target, blocks.load);
+  const type = dataTypeOf(node?.type === 'object' ? node.info : null, name);
+  if (!needsSandbox(type)) reply.removeHeader('content-security-policy');
+  // A site's file has other headers, which a 304 would leave in a cache.
+  const etag = `"${target}.data"`;
+  return unlessCached(found, etag, async () => {
+    const size = sizeOf(file);
+    found.reader.reserve(size);
+    if (query.filename || query.download === 'true') nameAs(found, 'inline', name || `${target}`);
+    return sendBytes(found, { etag, type, size }, (span) => bytesOf(found, file, span));
+  });
+}
+
 /** A symbolic link is not followed. Its target is the response. */
 export async function sendFile(found: Found, file: Entry, name: string): Promise<unknown> {
   const { request, reply, site, query } = found;
   const link = linkTargetOf(file);
+  if (found.blocks.isData && link === null) return sendData(found, file, name);
   const size = link?.length ?? sizeOf(file);
   async function* linkBytes({ offset, length }: Span = { offset: 0, length: size }) {
     if (link !== null) yield link.subarray(offset, offset + length);

@@ -15,6 +15,7 @@ import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Blocks, OpenBlocks } from '../../pins/blocks.ts';
 import type { AdmitReader } from '../server/readers.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
+import { dataSandbox } from './data-headers.ts';
 import {
   entryOf,
   indexOf,
@@ -86,7 +87,7 @@ const missing = ({ mount, start, names }: GatewayRequest): AgentError => {
 };
 
 async function sendDirectory(found: Found, folder: Directory): Promise<unknown> {
-  const index = await indexOf(found);
+  const index = found.blocks.isData ? null : await indexOf(found);
   // The query of a site's page belongs to that page.
   const offersZip = !found.mount.isFilesOnly && (index === null || isShare(found));
   if (offersZip && found.query.format === 'zip') return sendZip(found);
@@ -144,7 +145,9 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
     const openAt = (root: CID): Promise<Blocks> => (mount.open ?? open)(root, reader.signal);
     const blocks = await openAt(start).catch((thrown) => refuseUnknown(asked, thrown));
     const walk = walkerOf(blocks);
-    const site = mount.prefix === '' && !isForProgram ? await enterSite(asked, blocks) : null;
+    if (blocks.isData) reply.header('content-security-policy', dataSandbox);
+    const hasRules = mount.prefix === '' && !isForProgram && !blocks.isData;
+    const site = hasRules ? await enterSite(asked, blocks) : null;
     const opened = { ...asked, ...negotiated, reader, blocks, walk, site };
     reply.header('x-ipfs-path', urlPathOf(mount.contentPath, names) + finalSlashOf(asked));
 

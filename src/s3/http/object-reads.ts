@@ -2,7 +2,7 @@
 import type { FoundObject } from '../../content/api.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
-import { mediaTypeOf } from '../../http/gateway/file-type.ts';
+import { dataSandbox, dataTypeOf, needsSandbox } from '../../http/gateway/data-headers.ts';
 import { contentRangeOf } from '../../http/server/ranges.ts';
 import { type StoredHeaders, tagsHeader } from '../../wire/object-info.ts';
 import type { ObjectName } from '../access.ts';
@@ -30,17 +30,15 @@ export async function existingObject(
   return found;
 }
 
-/** Files that came another way have the type of their extension. */
 export function storedHeadersIn({ info, type, key }: StoredObject): StoredHeaders {
   if (type === 'folder') return { 'content-type': 'application/x-directory', ...info?.headers };
-  if (info !== null) return { 'content-type': 'binary/octet-stream', ...info.headers };
-  return { 'content-type': mediaTypeOf(key) };
+  return { ...info?.headers, 'content-type': dataTypeOf(info, key) };
 }
 
-/** A stored page must not run as a page of this host. Browsers show no PDF in a sandbox. */
+/** A stored page must not run as a page of this host. */
 const securityHeadersOf = (type: string | undefined): Record<string, string> => ({
   'x-content-type-options': 'nosniff',
-  ...(type !== 'application/pdf' && { 'content-security-policy': 'sandbox' }),
+  ...(needsSandbox(type) && { 'content-security-policy': dataSandbox }),
 });
 
 const asVersion1 = (cid: string): string =>

@@ -211,6 +211,7 @@ test('no page reads a whole table', () => {
     'pins.fetchPermit': [{ cid: cidOf(1) }],
     'public.has': [{ cid: cidOf(1) }],
     'public.byCid': [{ cid: cidOf(1) }],
+    'public.siteByCid': [{ cid: cidOf(1) }],
     'public.among': [{ cids: [cidOf(1)] }],
     'names.get': [{ name: 'site' }],
     'edits.base': [{ name: 'site', tickets: [{ id: 't', since: 1 }], keys: ['k'], tokens: ['t'] }],

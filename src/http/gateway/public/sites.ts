@@ -3,6 +3,7 @@
  * - `NAME.DOMAIN`, a name's own domain, `ID.ipns.DOMAIN` and `CID.ipfs.DOMAIN` are origins of one
  *   site each, with all their paths.
  * - On any other host, `/ipfs/CID` and `/ipns/NAME` share an origin and are sandboxed.
+ * What only a bucket policy has made public is data at all of these: see `Blocks.isData`.
  */
 
 import { AgentError } from '../../../base/error.ts';
