@@ -1,10 +1,12 @@
 /**
  * All snapshots of a target, in the order of the cluster's log. Their ids and dates come from a
- * clock, and only break ties between snapshots at the same log position.
+ * clock, and only break ties between snapshots at the same log position. Those of an abandoned
+ * history come last.
  */
 import { type BackupHeader, headerOf } from '../store/backup-file.ts';
 import { isPackPin } from '../wire/pin-kind.ts';
 import type { Generation, PackId, SnapshotId } from './layout.ts';
+import { comparePositions, isWrittenAfter, type Placed, rivalOf, type Written } from './lineage.ts';
 import type { ListFacts } from './list-catalog.ts';
 import { forEachParallel } from './parallel.ts';
 import { nullIfLost, type Repository, readEncryptedJson } from './repository.ts';
@@ -17,23 +19,27 @@ import {
   type SnapshotRef,
   storedList,
 } from './snapshot-files.ts';
-import { type Manifest, manifestSchema, type Snapshot } from './snapshots.ts';
+import {
+  type Manifest,
+  manifestSchema,
+  type PlacedSnapshot,
+  type Position,
+  type Snapshot,
+} from './snapshots.ts';
 import { ArchivedError } from './targets/api.ts';
 
 const readsAtOnce = 8;
 
-type Position = NonNullable<Manifest['position']>;
-
 export interface History extends FileDeps {
-  /** Newest first. Their manifests list no packs. */
-  readonly snapshots: readonly Snapshot[];
+  /** Newest first, and then the abandoned ones. Their manifests list no packs. */
+  readonly snapshots: readonly PlacedSnapshot[];
   /** Those that are archived, or have lost both the manifest and the catalog. */
   readonly unread: readonly SnapshotRef[];
   /** The packs that an index or a manifest refers to. */
   packsOf(generation: Generation): PackId[];
 }
 
-const positionOf = ({ epochNumber, meta }: BackupHeader): Position => ({
+export const positionOf = ({ epochNumber, meta }: BackupHeader): Position => ({
   epochNumber,
   index: meta.index,
 });
@@ -101,19 +107,43 @@ const positionInCatalog = (repository: Repository, ref: SnapshotRef): Promise<Po
     .then(positionOf, (thrown: unknown) => noteLoss(ref, 'catalog', thrown))
     .catch(nullIfArchived);
 
-interface Found {
+interface Found extends Placed {
   readonly snapshot: Snapshot;
-  readonly position: Position | null;
+}
+
+export const isMarkedAbandoned = ({
+  generation: { files, paths },
+  manifest,
+}: SnapshotRef): boolean => files.has(paths.abandoned(manifest.id));
+
+async function writtenOf(deps: FileDeps, snapshot: Snapshot): Promise<Written> {
+  const { number, files, paths } = snapshot.generation;
+  const listed = (await readManifest(deps, snapshot).catch(nullIfArchived))?.packs ?? [];
+  const packs = listed.filter((id) => files.has(paths.pack(id)) && !files.has(paths.mark(id)));
+  return { generation: number, packs };
+}
+
+/** Releases up to 0.6 leave no mark. Then both the dates and the target's growth must show it. */
+async function abandonedAmong(deps: FileDeps, found: readonly Found[]): Promise<Set<Found>> {
+  const abandoned = new Set(found.filter(({ snapshot }) => isMarkedAbandoned(snapshot)));
+  const rest = found.filter((one) => !abandoned.has(one)).sort((a, b) => (a.id < b.id ? -1 : 1));
+  await forEachParallel(rest, readsAtOnce, async (one) => {
+    const rival = rivalOf(one, rest);
+    if (rival === undefined) return;
+    const later = await writtenOf(deps, rival.snapshot);
+    if (isWrittenAfter(later, await writtenOf(deps, one.snapshot))) abandoned.add(one);
+  });
+  return abandoned;
 }
 
 /** `found` is in the order of the ids. One whose position is lost stays behind its neighbour. */
-function newestFirst(found: readonly Found[]): Snapshot[] {
+function newestFirst(found: readonly Found[], isAbandoned: boolean): PlacedSnapshot[] {
   let last: Position = { epochNumber: 0, index: 0 };
   const placed = found.map(({ snapshot, position }) => {
     last = position ?? last;
-    return { snapshot, ...last };
+    return { snapshot: { ...snapshot, position, isAbandoned }, ...last };
   });
-  placed.sort((a, b) => a.epochNumber - b.epochNumber || a.index - b.index);
+  placed.sort(comparePositions);
   return placed.map(({ snapshot }) => snapshot).reverse();
 }
 
@@ -130,12 +160,20 @@ export async function readHistory(repository: Repository, folder: string): Promi
     if (manifest === null) return;
     for (const pack of manifest.packs.splice(0)) packs.get(generation)?.add(pack);
     const position = manifest.position ?? (await positionInCatalog(repository, ref));
-    found.set(ref, { snapshot: { generation, manifest }, position });
+    const { id, linearizable } = manifest;
+    found.set(ref, { snapshot: { generation, manifest }, id, position, linearizable });
   });
+  const all = refs.flatMap((ref) => found.get(ref) ?? []);
+  const abandoned = await abandonedAmong({ repository, folder }, all);
+  const placed = (isAbandoned: boolean): PlacedSnapshot[] =>
+    newestFirst(
+      all.filter((one) => abandoned.has(one) === isAbandoned),
+      isAbandoned,
+    );
   return {
     repository,
     folder,
-    snapshots: newestFirst(refs.flatMap((ref) => found.get(ref) ?? [])),
+    snapshots: [...placed(false), ...placed(true)],
     unread: refs.filter((ref) => !found.has(ref)),
     packsOf: (generation) => [...(packs.get(generation) ?? [])],
   };
@@ -143,4 +181,7 @@ export async function readHistory(repository: Repository, folder: string): Promi
 
 /** The unread snapshots that may be newer than all others. Only their ids can tell. */
 export const unreadNewer = ({ snapshots, unread }: History): SnapshotId[] =>
-  unread.map(({ manifest }) => manifest.id).filter((id) => id > (snapshots[0]?.manifest.id ?? ''));
+  unread
+    .filter((ref) => !isMarkedAbandoned(ref))
+    .map(({ manifest }) => manifest.id)
+    .filter((id) => id > (snapshots[0]?.manifest.id ?? ''));

@@ -27,6 +27,8 @@ export const pathsOf = (generation: number) => ({
   index: (id: PackId): string => `g${generation}/indexes/${id}.json.age`,
   /** Says that a pack with this id, or a snapshot's file with this name, was found damaged. */
   mark: (name: string): string => `g${generation}/damaged/${name}`,
+  /** Says that the cluster has not continued the history of this snapshot. */
+  abandoned: (id: SnapshotId): string => `g${generation}/snapshots/${id}.abandoned.age`,
   /** Asks the next run to begin a new generation. */
   renewal: `g${generation}/renewal.json.age`,
   snapshot: (id: SnapshotId, part: SnapshotPart): string =>

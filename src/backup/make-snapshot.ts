@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { AgentError } from '../base/error.ts';
 import { type BackupHold, endingOf, heldStatesMax } from '../wire/backup-hold.ts';
+import { abandonedBy, markAbandoned } from './abandon.ts';
 import { type BlockIndex, withBlockIndex } from './block-index.ts';
 import { hasMarks } from './damage.ts';
 import { checkFreeSpace, type SpaceReport } from './free-space.ts';
@@ -21,7 +22,13 @@ import { deleteUnfinished } from './prune.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
 import { type SendDeps, sendDags } from './send-dags.ts';
 import { sendFile } from './snapshot-files.ts';
-import { type ListedRoot, listEntriesOf, type Manifest, rootsOf } from './snapshots.ts';
+import {
+  type ListedRoot,
+  listEntriesOf,
+  type Manifest,
+  type PlacedSnapshot,
+  rootsOf,
+} from './snapshots.ts';
 import type { Target } from './targets/api.ts';
 import type { Workspace } from './workspace.ts';
 
@@ -45,6 +52,8 @@ export interface RunOptions {
 export interface MadeSnapshot extends Healed {
   readonly manifest: Manifest;
   readonly generation: number;
+  /** The snapshots that it has found abandoned. */
+  readonly abandoned: readonly string[];
   readonly sentBlocks: number;
   readonly warnings: readonly string[];
   /** Whether the target has ever been found damaged, so that something may still be lost. */
@@ -92,6 +101,26 @@ async function takeCatalog(
   return facts;
 }
 
+interface Taken {
+  readonly facts: ListFacts;
+  readonly abandoned: readonly PlacedSnapshot[];
+}
+
+/** The first catalog may only be older than another run's snapshot, so a second one decides. */
+async function compareHistories(
+  history: History,
+  first: ListFacts,
+  takeAgain: () => Promise<ListFacts>,
+): Promise<Taken> {
+  async function compare(facts: ListFacts): Promise<Taken> {
+    if (facts.header.clusterId !== history.repository.clusterId)
+      throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
+    return { facts, abandoned: await abandonedBy(history, facts.header) };
+  }
+  const taken = await compare(first);
+  return taken.abandoned.length === 0 ? taken : compare(await takeAgain());
+}
+
 const lostMeanwhile = ({ shown }: Target, path: string): AgentError =>
   new AgentError(
     'unavailable',
@@ -130,9 +159,8 @@ async function sendSnapshot(
   const { paths, files } = generation;
   const { backupFile, listFile } = filesIn(workspace);
   const warnings = await checkSample(repository, index);
-  const facts = await catalog;
-  if (facts.header.clusterId !== repository.clusterId)
-    throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
+  const takeAgain = (): Promise<ListFacts> => takeCatalog(source, options);
+  const { facts, abandoned } = await compareHistories(history, await catalog, takeAgain);
   if (repository.generations.length === 0) await checkKey(repository);
   const healed = await heal(history, index);
   const needsKeyCopy = !files.has(paths.keyCopy);
@@ -161,12 +189,14 @@ async function sendSnapshot(
   const sizes = new Map(needed.map((path) => [path, files.get(path)]));
   if (needsKeyCopy) sizes.set(paths.keyCopy, repository.sealedKey.length);
   await checkFiles(repository, sizes);
+  await markAbandoned(repository, abandoned, id);
   await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
   const key = (await readRaw(target, keyPath)) ?? (await readRaw(target, paths.keyCopy));
   if (key === null) throw lostMeanwhile(target, keyPath);
   return {
     manifest,
     generation: generation.number,
+    abandoned: abandoned.map((one) => one.manifest.id),
     sentBlocks: writer.sent.blocks,
     ...healed,
     warnings,

@@ -11,11 +11,11 @@ import { lostPartsOf, noteSnapshotFaults } from './damage.ts';
 import { type History, readManifest, unreadNewer } from './history.ts';
 import { currentOf, type Generation } from './layout.ts';
 import { nullIfLost } from './repository.ts';
-import { agesOf } from './retention.ts';
+import { ageOfAbandoned, agesOf } from './retention.ts';
 import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
 import { shortfallsOf } from './shortfalls.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
-import { isFull, type Listed, type Snapshot } from './snapshots.ts';
+import { isFull, type Listed, liveAmong, type Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
 import { readBack, readPacksBack, type VerifyOptions } from './verify-target.ts';
 
@@ -58,7 +58,7 @@ async function neededFor(contents: Contents, scope: Scope): Promise<Reasons> {
     for (const state of [found?.state, lastWhole, ...losses.map(({ older }) => older)])
       reasons.set(state?.snapshot, `the later ones lack parts of ${what}`);
   reasons.set(
-    snapshots.find(isFull),
+    contents.snapshots.find(isFull),
     'there is no complete snapshot of the whole cluster after it',
   );
   reasons.set(snapshots[0], 'it is the newest');
@@ -162,7 +162,7 @@ async function readReplacements(
   { current, expired }: Expiry,
   options: PruneOptions,
 ): Promise<void> {
-  const own = history.snapshots.filter(({ generation }) => generation === current);
+  const own = liveAmong(history.snapshots).filter(({ generation }) => generation === current);
   const oldest = own.findLast((one) => expired.includes(one));
   if (oldest === undefined) return;
   const next = own.findLast((one) => !expired.includes(one) && isFull(one));
@@ -203,13 +203,15 @@ export async function planPrune(history: History, options: PruneOptions): Promis
   const scope = scopeOfAll(history);
   const current = currentOf(repository.generations);
   if (!scope || !current) return { ...nothing, hasClockJump: false };
-  const { agesMs, hasJump } = agesOf(
-    snapshots.map(({ manifest }) => Date.parse(manifest.createdAt)),
-    nowMs,
-  );
+  const dateOf = ({ manifest }: Snapshot): Ms => Date.parse(manifest.createdAt);
+  const datesMs = scope.snapshots.map(dateOf);
+  const { agesMs, hasJump } = agesOf(datesMs, nowMs);
+  // The live snapshots come first.
+  const ageOf = (one: Snapshot, at: number): Ms =>
+    agesMs[at] ?? ageOfAbandoned(dateOf(one), datesMs, agesMs);
   const isByAge = keepForMs !== null;
-  const expired = snapshots.filter(({ generation }, at) =>
-    isByAge ? (agesMs[at] ?? 0) > keepForMs : generation !== current,
+  const expired = snapshots.filter((one, at) =>
+    isByAge ? ageOf(one, at) > keepForMs : one.generation !== current,
   );
   // An unread snapshot has no known age, but is older than those of the later generations.
   const mayBeYoung = (one: Generation): boolean =>

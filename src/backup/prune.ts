@@ -8,11 +8,13 @@ import { markNameOf, pathOf, type SnapshotRef } from './snapshot-files.ts';
 import type { Removal, Target } from './targets/api.ts';
 
 /** A snapshot exists while it has a manifest or a list, and needs its catalog for that long. */
-const pathsOfSnapshot = (snapshot: SnapshotRef): string[] =>
-  (['list', 'manifest', 'catalog', 'spare'] as const).flatMap((part) => [
+const pathsOfSnapshot = (snapshot: SnapshotRef): string[] => [
+  ...(['list', 'manifest', 'catalog', 'spare'] as const).flatMap((part) => [
     pathOf(snapshot, part),
     snapshot.generation.paths.mark(markNameOf(snapshot, part)),
-  ]);
+  ]),
+  snapshot.generation.paths.abandoned(snapshot.manifest.id),
+];
 
 function pathsOfGeneration(generation: Generation): string[] {
   const { files, paths, snapshots, indexed } = generation;

@@ -29,3 +29,12 @@ export function agesOf(datesMs: readonly Ms[], nowMs: Ms): Ages {
   });
   return { agesMs, hasJump: steps.some((step) => step < 0 || step > stepMax) };
 }
+
+/**
+ * An abandoned snapshot ages from the first live one after it, since that is when it was replaced.
+ * `datesMs` and `agesMs` are those of the live snapshots, newest first.
+ */
+export function ageOfAbandoned(dateMs: Ms, datesMs: readonly Ms[], agesMs: readonly Ms[]): Ms {
+  const before = datesMs.findIndex((other) => other <= dateMs);
+  return agesMs[(before < 0 ? datesMs.length : before) - 1] ?? 0;
+}

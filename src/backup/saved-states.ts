@@ -5,7 +5,7 @@ import { parseCid } from '../content/formats/cid-text.ts';
 import { isLoss, nullIfLost } from './repository.ts';
 import type { State } from './restorable.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
-import type { Listed, ListedName, Snapshot } from './snapshots.ts';
+import { type Listed, type ListedName, liveAmong, type Snapshot } from './snapshots.ts';
 import type { Contents } from './stored-dags.ts';
 
 /** The snapshots that a command may take from. */
@@ -18,9 +18,9 @@ export interface Scope {
 
 export const exactly = (snapshot: Snapshot): Scope => ({ snapshots: [snapshot], isExact: true });
 
-/** null if there is no snapshot. */
+/** Leaves out the abandoned snapshots. null if there is no other. */
 export function scopeOfAll({ snapshots }: Pick<Contents, 'snapshots'>): Scope | null {
-  const [newest, ...older] = snapshots;
+  const [newest, ...older] = liveAmong(snapshots);
   return newest === undefined ? null : { snapshots: [newest, ...older], isExact: false };
 }
 

@@ -36,11 +36,13 @@ const leavesOut = ({ keysLeftOut, s3KeysLeftOut }: Manifest, { name }: NeededSec
 
 /** Takes each secret that `own` needs from that snapshot, or else from the newest that has it. */
 export async function findSecrets(
-  { repository, snapshots }: History,
+  history: History,
   own: Snapshot,
   needed: readonly NeededSecret[],
   opening: Opening,
 ): Promise<Secrets> {
+  const { repository } = history;
+  const snapshots: readonly Snapshot[] = history.snapshots;
   const found = new Map<string, Uint8Array>();
   const left = new Set(needed);
 

@@ -34,6 +34,7 @@ export const manifestSchema = z.object({
   packs: texts,
 });
 export type Manifest = z.infer<typeof manifestSchema>;
+export type Position = NonNullable<Manifest['position']>;
 
 const policy = { min: z.int(), max: z.int(), on: texts };
 
@@ -80,6 +81,16 @@ export interface Snapshot {
   readonly generation: Generation;
   readonly manifest: Manifest;
 }
+
+export interface PlacedSnapshot extends Snapshot {
+  /** null if it is lost. */
+  readonly position: Position | null;
+  /** The cluster has not continued its history, so only `--snapshot` takes it. */
+  readonly isAbandoned: boolean;
+}
+
+export const liveAmong = (snapshots: readonly PlacedSnapshot[]): PlacedSnapshot[] =>
+  snapshots.filter(({ isAbandoned }) => !isAbandoned);
 
 export function pinsLacking({ pinsMissing, pinsExcused }: Manifest): string[] {
   const excused = new Set(pinsExcused);

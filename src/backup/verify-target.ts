@@ -25,7 +25,7 @@ import { nullIfLost } from './repository.ts';
 import { scopeOfAll } from './saved-states.ts';
 import { damagedIn, isDamage, type Shortfall, shortfallsOf } from './shortfalls.ts';
 import { fetchCatalog, noteLoss } from './snapshot-files.ts';
-import type { Snapshot } from './snapshots.ts';
+import type { PlacedSnapshot, Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
 import { type Workspace, withWorkspace } from './workspace.ts';
 
@@ -38,7 +38,7 @@ export interface VerifyOptions {
 }
 
 export interface CheckedSnapshot {
-  readonly snapshot: Snapshot;
+  readonly snapshot: PlacedSnapshot;
   /** The snapshot's own files can be read, and no pin is affected. */
   readonly isIntact: boolean;
   /** The pins that were whole when it was made, and are not now: their number and the first. */

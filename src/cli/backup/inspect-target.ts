@@ -2,7 +2,7 @@
 import { readHistory } from '../../backup/history.ts';
 import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
 import { failsRestore } from '../../backup/shortfalls.ts';
-import { isComplete, isFull } from '../../backup/snapshots.ts';
+import { isComplete, isFull, liveAmong } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import {
   type CheckedSnapshot,
@@ -17,7 +17,7 @@ import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { shortfallsText, shownShortfall } from './shortfall-text.ts';
-import { damageText, reportDamage, vanishedText } from './target-contents.ts';
+import { damageText, doubtText, passedOverText, reportDamage } from './target-contents.ts';
 import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 
 const pinsShownMax = 20;
@@ -25,10 +25,12 @@ const pinsShownMax = 20;
 const forecastText = ({ shortfalls }: TargetReport, options: Options): string =>
   shortfallsText(shortfalls?.filter(failsRestore) ?? [], options, 'If the cluster loses them');
 
-function stateText({ snapshot: { manifest }, isIntact }: CheckedSnapshot): string {
+function stateText({ snapshot, isIntact }: CheckedSnapshot): string {
+  const { manifest, isAbandoned } = snapshot;
   const made = isComplete(manifest) ? 'complete' : 'INCOMPLETE';
   const names = manifest.only?.map((name) => `@${name}`);
-  return (isIntact ? made : 'DAMAGED') + (names ? `, only ${firstOf(names, 3)}` : '');
+  const state = (isIntact ? made : 'DAMAGED') + (isAbandoned ? ', ABANDONED' : '');
+  return state + (names ? `, only ${firstOf(names, 3)}` : '');
 }
 
 async function list(
@@ -39,7 +41,7 @@ async function list(
   const history = await readHistory(repository, workspace.folder);
   const report = await withContents(history, workspace, reportKnownDamage);
   const checked = report.snapshots.toReversed();
-  const snapshots = checked.map(({ snapshot: { generation, manifest }, isIntact }) => {
+  const snapshots = checked.map(({ snapshot: { generation, manifest, isAbandoned }, isIntact }) => {
     const { id, createdAt, node, only, names, pins, sentBytes } = manifest;
     const complete = isIntact && isComplete(manifest);
     return {
@@ -50,6 +52,7 @@ async function list(
       only,
       complete,
       isIntact,
+      isAbandoned,
       names,
       pins,
       sentBytes,
@@ -78,7 +81,7 @@ async function list(
     lacks:
       report.awaitsRun || history.unread.length > 0
         ? damageText(repository, problems)
-        : await vanishedText(history, options, io),
+        : await doubtText(history, options, io),
   };
 }
 
@@ -116,16 +119,20 @@ async function verify(
     id: snapshot.manifest.id,
     generation: snapshot.generation.number,
     isFull: isFull(snapshot),
+    isAbandoned: snapshot.isAbandoned,
     ...checked,
   }));
+  const live = liveAmong(history.snapshots);
+  const passedOver = passedOverText(history);
   const incomplete =
-    snapshots.length === 0
-      ? `${target.shown} has no snapshot yet`
-      : ((await vanishedText(history, options, io)) ?? incompleteText(history.snapshots));
+    live.length === 0
+      ? (passedOver ?? `${target.shown} has no snapshot yet`)
+      : ((await doubtText(history, options, io)) ?? incompleteText(live));
   const text =
     problems.map((problem) => `${problem}\n`).join('') +
     report.snapshots.map(affectedText).join('') +
     forecastText(report, options) +
+    (passedOver === null ? '' : `${passedOver}\n`) +
     `read ${plural(snapshots.length, 'snapshot')} and ${plural(packs, 'pack')}, ${sizeOf(bytes)}` +
     `${summaryOf(report, incomplete !== null)}\n`;
   const lacking = report.shortfalls?.map(shownShortfall) ?? [];

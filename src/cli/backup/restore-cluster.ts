@@ -11,6 +11,7 @@ import { isLoss } from '../../backup/repository.ts';
 import { excusedAmong, shortfallsOf } from '../../backup/shortfalls.ts';
 import { fetchCatalog, readWholeList } from '../../backup/snapshot-files.ts';
 import { findSecrets } from '../../backup/snapshot-keys.ts';
+import { liveAmong, type Snapshot } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import type { CarInput } from '../../content/formats/car-file.ts';
@@ -39,12 +40,14 @@ async function rootsOf({ contents, scope }: Restoring): Promise<CID[]> {
 
 /** An older catalog may have what was removed or made private since, so the user must choose it. */
 async function catalogFile({ contents, scope, options }: Restoring): Promise<string> {
-  const { repository, snapshots, folder } = contents;
+  const { repository, folder } = contents;
+  const snapshots: readonly Snapshot[] = liveAmong(contents.snapshots);
   const [snapshot] = scope.snapshots;
   const file = join(folder, `${snapshot.manifest.id}.backup`);
   await fetchCatalog(repository, snapshot, file).catch((cause: unknown) => {
     if (!isLoss(cause)) throw cause;
-    const before = snapshots[snapshots.indexOf(snapshot) + 1]?.manifest.id;
+    const at = snapshots.indexOf(snapshot);
+    const before = at < 0 ? undefined : snapshots[at + 1]?.manifest.id;
     const first = before
       ? `Take the snapshot before it: ${restoreCommand({ ...options, snapshot: before })}`
       : 'Start a new cluster';

@@ -1,9 +1,10 @@
 /** Opens a target for a restore, and passes on the damage that a command has found in it. */
 import { faultsOf, markFaults, unmarkedFaultsOf } from '../../backup/damage.ts';
 import { type History, readHistory, unreadNewer } from '../../backup/history.ts';
+import { type ClusterView, isBeyond, isDisputed } from '../../backup/lineage.ts';
 import { idOfTarget, type Repository } from '../../backup/repository.ts';
 import { exactly, type Scope, scopeOfAll } from '../../backup/saved-states.ts';
-import { isFull } from '../../backup/snapshots.ts';
+import { isFull, liveAmong } from '../../backup/snapshots.ts';
 import { type Contents, withContents } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Client, Status } from '../../client/index.ts';
@@ -82,7 +83,7 @@ export function reportDamage(
  * A target that has lost all files of its last snapshot looks sound. Only the cluster can tell, and
  * it then gets an incident.
  */
-export async function vanishedText(
+async function vanishedText(
   { repository, snapshots }: History,
   options: Options,
   io: Io,
@@ -91,7 +92,7 @@ export async function vanishedText(
   if (!last?.snapshot || last.targetId !== idOfTarget(repository)) return null;
   const id = last.snapshot;
   // It may have been pruned after a run that could not be recorded.
-  if (snapshots.some((one) => isFull(one) && one.manifest.id >= id)) return null;
+  if (liveAmong(snapshots).some((one) => isFull(one) && one.manifest.id >= id)) return null;
   // A run may have ended since the target was opened.
   for await (const { path } of repository.target.list()) if (path.includes(id)) return null;
   await reportDamage(repository, [`snapshot ${id} has vanished`], options, io);
@@ -101,7 +102,63 @@ export async function vanishedText(
   );
 }
 
-/** The snapshot of `--snapshot`, or else all. */
+interface Dispute {
+  readonly text: string;
+  /** Without a leader, the agent may only lag. */
+  readonly isCertain: boolean;
+}
+
+/** Asks the running cluster whether the target's newest snapshot is its own. */
+function disputeOf(history: History, options: Options, io: Io): Promise<Dispute | null> {
+  const { repository, snapshots } = history;
+  const listings = snapshots.map((one) => ({ ...one, id: one.manifest.id, isFull: isFull(one) }));
+  const newest = listings.find(({ isAbandoned }) => !isAbandoned);
+
+  function textFor({ cluster, log, backup }: Status): string | null {
+    const view: ClusterView = {
+      position: { epochNumber: cluster.epoch, index: log.commitIndex },
+      recorded: backup?.targetId === idOfTarget(repository) ? backup.snapshot : null,
+    };
+    if (newest === undefined || !isDisputed(listings, view)) return null;
+    const own = view.recorded === null ? 'none' : view.recorded;
+    return (
+      `snapshot ${newest.id} counts as the newest in ${repository.target.shown}, but may be of ` +
+      `another history than the running cluster, whose last backup there is ${own}. ` +
+      'Choose one with --snapshot, or make a backup, which then is the newest'
+    );
+  }
+
+  return withOwnCluster(repository, options, io, async (client, status) => {
+    const first = textFor(status);
+    if (first === null) return null;
+    const current = await client
+      .listNames({ limit: 1, consistency: 'linearizable', timeoutMs: statusTimeoutMs })
+      .then(() => client.getStatus({}, { timeoutMs: statusTimeoutMs }))
+      .catch(() => null);
+    const text = current === null ? first : textFor(current);
+    return text === null ? null : { text, isCertain: current !== null };
+  });
+}
+
+/** Why the snapshot that a restore would take may not be the cluster's last, or null. */
+export const doubtText = async (
+  history: History,
+  options: Options,
+  io: Io,
+): Promise<string | null> =>
+  (await disputeOf(history, options, io))?.text ?? vanishedText(history, options, io);
+
+/** Names the abandoned snapshots that the cluster has not passed yet. They may have lost writes. */
+export function passedOverText({ snapshots }: History): string | null {
+  const position = liveAmong(snapshots)[0]?.position;
+  const ids = snapshots
+    .filter((one) => one.isAbandoned && (!position || isBeyond(one.position, position)))
+    .map(({ manifest }) => manifest.id);
+  if (ids.length === 0) return null;
+  return `snapshot ${firstOf(ids, 3)} is of an abandoned history, so only --snapshot takes it`;
+}
+
+/** The snapshot of `--snapshot`, or else all that are not abandoned. */
 function scopeOf(history: History, { snapshot: id }: Options): Scope {
   const { repository, snapshots, unread } = history;
   const given = snapshots.find(({ manifest }) => manifest.id === id);
@@ -111,6 +168,8 @@ function scopeOf(history: History, { snapshot: id }: Options): Scope {
     const why = faultsOf(repository).join('; ') || 'it is archived, and must be thawed';
     throw new AgentError('damaged', `the snapshot can't be read: ${why}`);
   }
+  const passedOver = id === undefined ? passedOverText(history) : null;
+  if (passedOver !== null) throw new AgentError('conflict', `${passedOver}; there is no other`);
   const which = id === undefined ? 'yet' : `${id}; 'bellwether backup ls' lists them`;
   throw new AgentError('not-found', `${repository.target.shown} has no snapshot ${which}`);
 }
@@ -136,6 +195,11 @@ export function withRestoring(
     const { repository, workspace } = unlocked;
     const history = await readHistory(repository, workspace.folder);
     const scope = scopeOf(history, options);
+    const dispute = scope.isExact ? null : await disputeOf(history, options, io);
+    if (dispute?.isCertain)
+      throw new AgentError('conflict', `${dispute.text}. Nothing was restored`);
+    const passedOver = scope.isExact ? null : passedOverText(history);
+    if (passedOver !== null) io.err(`bellwether: ${passedOver}\n`);
     const outcome = await withContents(history, workspace, (contents) =>
       work({ ...unlocked, contents, scope, options, io }),
     ).finally(() => passOnDamage(repository, options, io));
@@ -143,7 +207,7 @@ export function withRestoring(
     const newer = unreadNewer(history);
     const doubt =
       newer.length === 0
-        ? await vanishedText(history, options, io)
+        ? (dispute?.text ?? (await vanishedText(history, options, io)))
         : `snapshot ${firstOf(newer, 3)} may be newer, but is lost or archived`;
     if (doubt === null) return outcome;
     return { ...outcome, lacks: [outcome.lacks, doubt].filter(Boolean).join('; ') };

@@ -134,6 +134,13 @@ async function record(
   );
 }
 
+const abandonedText = ({ abandoned }: MadeSnapshot): string | null =>
+  abandoned.length === 0
+    ? null
+    : `this cluster does not continue the history of snapshot ${firstOf(abandoned, 3)}: an epoch ` +
+      'was given up, or a data folder was set back. Only --snapshot restores that history now. ' +
+      'If it still runs somewhere, stop its backups to this target';
+
 async function sendAndRecord(run: Run, isNewGeneration: boolean): Promise<Recorded> {
   let opening: Promise<Repository> | undefined;
   function open(): Promise<Repository> {
@@ -155,13 +162,15 @@ async function sendAndRecord(run: Run, isNewGeneration: boolean): Promise<Record
   // Without a leader, this would only wait for its timeout.
   if (made.manifest.linearizable)
     await recordCondition(run.client, repository, { damage, shortage });
-  return { ...made, lacks, warnings: [...made.warnings, damage ?? [], shortage ?? []].flat() };
+  const warnings = [...made.warnings, abandonedText(made) ?? [], damage ?? [], shortage ?? []];
+  return { ...made, lacks, warnings: warnings.flat() };
 }
 
 async function renew(run: Run, first: Recorded): Promise<Recorded> {
   try {
     const second = await sendAndRecord(run, true);
-    return { ...second, problems: [...first.problems, ...second.problems] };
+    const warnings = [abandonedText(first) ?? [], second.warnings].flat();
+    return { ...second, warnings, problems: [...first.problems, ...second.problems] };
   } catch (thrown) {
     if (!isFullTarget(thrown)) throw thrown;
     return { ...first, warnings: [...first.warnings, thrown.message] };

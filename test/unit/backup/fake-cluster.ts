@@ -56,6 +56,8 @@ export async function fakeCluster() {
   const asked: string[] = [];
   /** Each run adds a day. */
   const clock = { wallMs: Date.UTC(2020, 0, 0) };
+  /** What the next catalogs say of their history. */
+  const line = { epochNumber: 1, epoch, linearizable: true };
   const { write, run } = scratchHome();
   const keyFile = write('key', passphrase);
 
@@ -75,7 +77,7 @@ export async function fakeCluster() {
       const position = { index, term: 1, hash: present(bench.entries.at(-1), 'an entry').hash };
       const meta = {
         clusterId,
-        epoch,
+        epoch: line.epoch,
         ...position,
         configuration: configurationOf(peerId),
         configurationIndex: 1,
@@ -87,12 +89,12 @@ export async function fakeCluster() {
         createdAt: new Date(clock.wallMs).toISOString(),
         software: '0',
         clusterId,
-        epoch,
-        epochNumber: 1,
-        parentEpoch: null,
+        epoch: line.epoch,
+        epochNumber: line.epochNumber,
+        parentEpoch: line.epochNumber === 1 ? null : epoch,
         meta,
         node: { name: 'a', peerId },
-        linearizable: true,
+        linearizable: line.linearizable,
         withBlocks: false,
       } as const;
       return encodeBackup({ header, catalog: createReadStream(path), blocks: null });
@@ -159,6 +161,7 @@ export async function fakeCluster() {
 
   return {
     clock,
+    line,
     setName,
     /** Runs a command on the target, without a cache. */
     cli,

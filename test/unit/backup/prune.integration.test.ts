@@ -145,7 +145,10 @@ test('--keep-for asks for a new generation only when that frees room, and fits',
 
 test('a new generation from a node that lags does not replace the newest snapshot', async () => {
   const fake = await fakeCluster();
+  // A node lags in a backup only if it reaches no leader.
+  fake.line.linearizable = false;
   const behind = await Array.fromAsync(await fake.source.backupFile());
+  fake.line.linearizable = true;
   await fake.backUp();
   await fake.backUp({
     isNewGeneration: true,

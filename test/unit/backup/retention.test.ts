@@ -1,6 +1,6 @@
 /** The ages of snapshots under right and wrong clocks, in days. */
 import { expect, test } from 'vitest';
-import { agesOf } from '../../../src/backup/retention.ts';
+import { ageOfAbandoned, agesOf } from '../../../src/backup/retention.ts';
 
 const inMs = (days: number): number => days * 86_400_000;
 
@@ -18,4 +18,17 @@ test.each([
   ['a clock in the past', [12, 11, 10], 0, [0, 1, 2], false],
 ])('%s', (_, dates, now, ages, hasJump) => {
   expect(agesOf(dates.map(inMs), inMs(now))).toEqual({ agesMs: ages.map(inMs), hasJump });
+});
+
+test.each([
+  ['just replaced', 25, 0],
+  ['replaced by the second', 15, 10],
+  ['older than all', 5, 20],
+  ['dated in the future', 99, 0],
+])('an abandoned snapshot that is %s', (_, date, age) => {
+  expect(ageOfAbandoned(date, [30, 20, 10], [0, 10, 20])).toBe(age);
+});
+
+test('an old snapshot with a date in the future does not age an abandoned one', () => {
+  expect(ageOfAbandoned(25, [30, 20, 99], [0, 10, 20])).toBe(0);
 });
