@@ -115,6 +115,7 @@ export const targets: readonly Target[] = [
     tests: editTests('copies', 'editor', 'holes'),
   },
   { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
+  { file: 'src/catalog/name-lineage.ts', tests: ['test/unit/catalog/name-lineage.test.ts'] },
   {
     file: 'src/replication/holder/leases.ts',
     // What decides that a copy may go.

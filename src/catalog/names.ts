@@ -41,6 +41,8 @@ export interface NameVersion {
   readonly replacedAtMs?: Ms;
   /** Set if a rollback has brought back content that edits made. */
   readonly restoresEdits?: true;
+  /** Set if a move has brought back a node's last state: the index of that (name-lineage.ts). */
+  readonly restoresIndex?: LogIndex;
   /** Set on the newest state of a run until the leader has it indexed. */
   readonly awaitsIndexing?: true;
 }
@@ -124,6 +126,11 @@ export interface NameSettings {
   /** A version goes this long after it was replaced, even if `keep` would leave it. */
   readonly keepForMs?: Ms | null;
   readonly bucketPolicy?: BucketPolicy;
+  /**
+   * The fence of the leases when the name was made. It separates its states from those of removed
+   * names of the same text. Missing if release 0.6 or an earlier one made the name.
+   */
+  readonly sinceIndex?: LogIndex;
 }
 
 export const settingsDefault: NameSettings = {

@@ -48,7 +48,7 @@ import {
 } from './query-index.ts';
 import { monitoringChanged, pinsGrouped } from './query-monitoring.ts';
 import { placementsMovable } from './query-movable.ts';
-import { namesBusy, namesHeads } from './query-name-heads.ts';
+import { namesBusy, namesHeads, namesSuccessions } from './query-name-heads.ts';
 import { operationRecords } from './query-operations.ts';
 import {
   allocationsForPeer,
@@ -131,6 +131,7 @@ const table = {
   'names.heldBack': namesHeldBack,
   'names.heads': namesHeads,
   'names.busy': namesBusy,
+  'names.successions': namesSuccessions,
   'drains.seals': drainSeals,
   'uploads.partBytes': uploadsPartBytes,
   'uploads.ended': uploadsEnded,

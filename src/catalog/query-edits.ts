@@ -18,12 +18,13 @@ import {
   unusedTicket,
 } from './edit-rows.ts';
 import { type Holds, holdsGet } from './holds.ts';
+import { type Lineage, lineageOf, type NameState } from './name-lineage.ts';
 import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } from './names.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexGet, indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
 
-const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
+export const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
 
 export interface UsedKey {
   readonly requestHash: string;
@@ -82,6 +83,8 @@ export interface EditRows {
   readonly record: NameRecord | null;
   /** Counted only if the name is new. */
   readonly names: number;
+  /** The fence of the leases. */
+  readonly fence: LogIndex;
   /** The holds of the new state, and then those of the versions that edits have made. */
   readonly holds: readonly [Holds, ...Holds[]];
   readonly hasTombstone: boolean;
@@ -100,6 +103,7 @@ export const editsRows = defineQuery(
     return {
       record,
       names: record === null ? namesCount(db, {}) : 0,
+      fence: fenceOf(db).leases,
       holds: holdsGet(db, { cids }) as [Holds, ...Holds[]],
       hasTombstone: tombstonesGet(db, { cid }) !== null,
       indexing: namesIndexing(db, { cids: versions.map((version) => version.cid) }),
@@ -118,10 +122,11 @@ export interface LeasedPin {
   readonly isAllocated: boolean;
 }
 
-export interface LeasedName {
-  readonly cid: CidText;
-  readonly version: LogIndex;
+export interface LeasedName extends NameState {
   readonly isAllocated: boolean;
+  readonly lineage: Lineage;
+  /** The successors in `lineage` that are allocated to the peer. */
+  readonly allocated: readonly CidText[];
 }
 
 export interface LeaseFacts {
@@ -140,10 +145,14 @@ function leasedPinOf(db: DatabaseSync, cid: CidText, peer: PeerId): LeasedPin | 
 }
 
 function leasedNameOf(db: DatabaseSync, name: string, peer: PeerId): LeasedName | null {
-  const [current] = namesGet(db, { name })?.versions ?? [];
-  if (current === undefined) return null;
-  const { cid, version } = current;
-  return { cid, version, isAllocated: leasedPinOf(db, cid, peer)?.isAllocated ?? false };
+  const record = namesGet(db, { name });
+  if (record === null) return null;
+  const [{ cid, version }] = record.versions;
+  const isAllocated = (one: CidText): boolean => leasedPinOf(db, one, peer)?.isAllocated ?? false;
+  const lineage = lineageOf(record, fenceOf(db).leases);
+  const successors = lineage.branches.flatMap(({ end, restored }) => [end, ...restored]);
+  const allocated = successors.map((one) => one.cid).filter(isAllocated);
+  return { cid, version, isAllocated: isAllocated(cid), lineage, allocated };
 }
 
 const page = z.array(z.string()).max(pageLimitMax);

@@ -2,11 +2,11 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import { belongsToHolders, holdsGet } from './holds.ts';
+import { lineageOf, type NameState, type Origin, originOf, successorOf } from './name-lineage.ts';
 import { allNames, type NameRecord, type NameVersion, namesGet, namesMax } from './names.ts';
 import { defineQuery } from './query.ts';
+import { fenceOf } from './query-edits.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
-
-export type NameState = Pick<NameVersion, 'cid' | 'version'>;
 
 export interface NameHead {
   readonly name: string;
@@ -16,6 +16,8 @@ export interface NameHead {
   readonly states: readonly [NameState, ...NameState[]];
   /** Whether an edit made the current state. */
   readonly isEdited: boolean;
+  /** Set if a move has left this version, which then stands in for the current one. */
+  readonly isLeft?: true;
 }
 
 const stateOf = ({ cid, version }: NameVersion): NameState => ({ cid, version });
@@ -38,6 +40,37 @@ export const namesHeads = defineQuery(z.object({ names }), (db, args): NameHead[
     const record = namesGet(db, { name });
     return (record && headOf(db, record)) ?? [];
   }),
+);
+
+/** How a state that a node keeps relates to its name (name-lineage.ts). */
+export interface Succession {
+  /** The state's successor. */
+  readonly head: NameHead;
+  readonly origin: Origin;
+  /** Whether the state itself has a pin. */
+  readonly isPinned: boolean;
+}
+
+const keptState = z.object({ name: z.string(), cid: z.string().optional(), index: z.int() });
+
+function successionOf(db: DatabaseSync, state: z.infer<typeof keptState>): Succession | null {
+  const { name, cid, index } = state;
+  const record = namesGet(db, { name });
+  if (record === null) return null;
+  const lineage = lineageOf(record, fenceOf(db).leases);
+  const successor = successorOf(lineage, state);
+  const left = record.versions.find(({ version }) => version === successor?.version);
+  const head = headOf(db, left === undefined ? record : { ...record, versions: [left] });
+  const isPinned = cid !== undefined && pinsGet(db, { cid }) !== null;
+  const isVersion = record.versions.some((one) => one.cid === cid);
+  const origin = isVersion ? 'own' : originOf(lineage, index);
+  return head && { head: left === undefined ? head : { ...head, isLeft: true }, origin, isPinned };
+}
+
+/** Has the order of the question, and null for a name that does not exist. */
+export const namesSuccessions = defineQuery(
+  z.object({ states: z.array(keptState).max(namesMax) }),
+  (db, { states }): (Succession | null)[] => states.map((state) => successionOf(db, state)),
 );
 
 /** The names that have moved after an entry or were edited after a time, and those of `also`. */

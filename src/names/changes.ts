@@ -42,6 +42,7 @@ import {
 } from './edit/rules.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
+import { listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
 
 export interface NameChange {
   readonly name: string;
@@ -62,6 +63,7 @@ export interface Move extends NameChange {
   /** Set if the move comes from a followed name. Returns the new `follow` setting. */
   readonly follow?: (old: NameRecord | null) => Follow;
   readonly isRollback?: boolean;
+  readonly restoresIndex?: LogIndex | undefined;
   /** Set if the caller has found the CID by a path. */
   readonly isDerived?: boolean;
   /** Called with the name's record when the move is planned. Throws to refuse the move. */
@@ -154,6 +156,9 @@ async function planDomains(
   return writeDomains(name, wanted, rows);
 }
 
+const leaseFenceOf = async (deps: NameDeps, name: string): Promise<LogIndex> =>
+  (await deps.query('edits.base', { name }, localRead)).value.fence.leases;
+
 /** `pinCommands` pin the new version if it has no pin. The first one carries its policy. */
 async function planMove(
   deps: NameDeps,
@@ -161,7 +166,7 @@ async function planMove(
   old: NameRecord | null,
   pinCommands: readonly [PinPut, ...SimpleCommand[]],
 ): Promise<Plan<Moved>> {
-  const { name, keyed = null, isRollback } = move;
+  const { name, keyed = null, isRollback, restoresIndex } = move;
   const [{ cid, min, max, on = [] }] = pinCommands;
   move.check?.(old);
   const checked = await checkedSettings(deps, move, old);
@@ -169,10 +174,14 @@ async function planMove(
   // A rollback must always be able to undo a mistake.
   if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
   const hasPolicy = await deps.features.has('name-policies');
-  const settings = hasPolicy ? { ...checked, copies: { min, max, on } } : checked;
+  const settings: NameSettings = {
+    ...checked,
+    ...(hasPolicy && { copies: { min, max, on } }),
+    ...(old === null && { sinceIndex: await leaseFenceOf(deps, name) }),
+  };
   const hold = holdCommands(name, await holdsOf(deps, cid, localRead), pinCommands);
   const isFollowing = move.follow !== undefined;
-  const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
+  const wanted = { name, cid, settings, keyed, isFollowing, isRollback, restoresIndex };
   const domains = await planDomains(deps, name, old, settings);
   const isSameCid = old?.versions[0].cid === cid;
   const marks = move.isDerived && !isSameCid ? await markDerived(deps, cid) : [];
@@ -185,17 +194,19 @@ async function planMove(
   return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
 }
 
-/** If no running node has the current state, returns the newest that one has; otherwise null. */
-async function strandedStateOf(
-  deps: NameDeps,
-  { name, versions }: NameRecord,
-): Promise<CidText | null> {
-  const state = deps.replication()?.stranded?.find((one) => one.name === name);
-  if (state === undefined) return null;
-  // The summary may be older than a holder's return, and knows only the states of edits.
-  for (const { cid } of versions.filter(({ version }) => version > state.index))
-    if ((await pinNow(deps, cid))?.verified) return cid === versions[0].cid ? null : cid;
-  return state.cid;
+/** What a plain rollback has found out before it plans. */
+interface Rescue {
+  /** The version for which that holds. */
+  readonly version: LogIndex;
+  readonly target: RollbackTarget;
+}
+
+/** Asks outside the plan, which would otherwise lose every race with the edits of a busy name. */
+async function rescueOf(deps: NameDeps, move: Move): Promise<Rescue | null> {
+  const record = await readName(deps, move);
+  if (record === null || (move.keyed && rules.versionMadeBy(record, move.keyed))) return null;
+  const target = await rollbackTargetOf(deps, record, move.timeoutMs);
+  return target && { version: record.versions[0].version, target };
 }
 
 async function destinationOf(
@@ -206,8 +217,7 @@ async function destinationOf(
 ): Promise<Target> {
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw noName(name);
-  const stranded = to.version === undefined ? await strandedStateOf(deps, old) : null;
-  return pinTargetOf(stranded ?? versionOf(old, to.version).cid);
+  return pinTargetOf(versionOf(old, to.version).cid);
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
@@ -217,20 +227,25 @@ async function firstPolicyOf(deps: NameDeps, { cid }: Target): Promise<NamePolic
   return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);
 }
 
-export function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
+export async function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
   const { name, keyed = null, expectedVersion = null } = move;
+  const rescue = 'cid' in to || to.version !== undefined ? null : await rescueOf(deps, move);
   return changeName(deps, move, async (old) => {
     const repeated = old && keyed && rules.versionMadeBy(old, keyed);
     if (old && repeated)
       return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
     checkVersion(name, old, expectedVersion);
-    const target = await destinationOf(deps, name, to, old);
+    if (rescue !== null) checkVersion(name, old, rescue.version);
+    const target = rescue
+      ? pinTargetOf(rescue.target.cid)
+      : await destinationOf(deps, name, to, old);
     const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
     const put = newPin(target, { name, on: ruleOf(policy) }, policy);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
     const isKept = old?.versions.some(({ cid }) => cid === target.cid);
     const how = {
       isRollback: 'version' in to,
+      restoresIndex: rescue?.target.index ?? listedIndexOf(deps, name, target.cid),
       isDerived: move.isDerived || ('cid' in to ? isDerived(to.cid) : !isKept),
     };
     return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);

@@ -21,6 +21,7 @@ import type { NameDeps } from './api.ts';
 import { planVersionRelease } from './changes.ts';
 import { planCompaction, type VersionCopies, versionsInUse } from './edit/runs.ts';
 import { versionsNeeded } from './rules.ts';
+import { versionsHeldForSurvivors } from './survivors.ts';
 
 /** The longest time that an old version stays for the sake of search. */
 const indexingMsMax: Ms = 5 * 60_000;
@@ -52,8 +53,9 @@ async function releaseSurplus(
   const keep = Math.max(wanted, await countForSearch(deps, record));
   const surplus = await Promise.all(versions.slice(keep).map(({ cid }) => pinNow(deps, cid)));
   const unneeded = versions.slice(versionsNeeded(keep, current, surplus));
-  if (unneeded.length === 0) return;
   const gone = new Set(unneeded.map(({ version }) => version));
+  for (const version of await versionsHeldForSurvivors(deps, record, gone)) gone.delete(version);
+  if (gone.size === 0) return;
   await changeVersions(deps, record, async (now) => {
     const { keep: count, keepForMs } = record.settings;
     if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];

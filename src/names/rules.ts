@@ -3,7 +3,7 @@
  * writes the name and the holds on its pins. A move removes no pin: the release loop does.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { CidText, Ms } from '../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { type Holds, release } from '../catalog/holds.ts';
 import {
@@ -22,6 +22,7 @@ import {
 import { type Replicated, supersedes } from '../pins/rules.ts';
 import { subdomainOf } from '../publish/address.ts';
 import type { SimpleCommand } from '../wire/command.ts';
+import type { SurvivorsAnswer } from '../wire/node-message.ts';
 import { type WantedAccess, withPolicyChange } from './bucket-policy.ts';
 import { checkUnfollowed } from './edit/rules.ts';
 
@@ -125,12 +126,14 @@ export interface WantedMove {
   readonly isFollowing: boolean;
   /** A rollback takes the version that it leaves offline at once. */
   readonly isRollback?: boolean | undefined;
+  /** Set if the CID is a node's last state of the name: its index. */
+  readonly restoresIndex?: LogIndex | undefined;
 }
 
 /** `hold` are the commands that keep the CID pinned. A name that points to it keeps its version. */
 export function moveCommands(
   old: NameRecord | null,
-  { name, cid, settings, keyed, isFollowing, isRollback }: WantedMove,
+  { name, cid, settings, keyed, isFollowing, isRollback, restoresIndex }: WantedMove,
   hold: readonly SimpleCommand[],
 ): SimpleCommand[] {
   if (old?.versions[0].cid === cid) {
@@ -141,11 +144,13 @@ export function moveCommands(
   const staysPublic = old?.settings.public === true && settings.public;
   const restored = old?.versions.find((one) => one.cid === cid);
   // Only the state of an edit can be restored without being a version.
-  const restoresEdits = isRollback && (restored === undefined || hasEdits(restored));
+  const restoresEdits =
+    restoresIndex !== undefined || (isRollback && (restored === undefined || hasEdits(restored)));
   const newest: NewVersion = {
     cid,
     ...keyed,
     ...(restoresEdits && { restoresEdits }),
+    ...(restoresIndex !== undefined && { restoresIndex }),
     ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
   };
   const versions = [newest, ...(old?.versions ?? [])];
@@ -163,6 +168,15 @@ export function versionsNeeded(
 ): number {
   if (!supersedes(current)) return keep + surplus.length;
   return keep + 1 + surplus.findLastIndex((old) => old !== null && !supersedes(current, old));
+}
+
+/**
+ * Whether the name must keep the version that ends a branch (catalog/name-lineage.ts). Its release
+ * lets the nodes drop their last states of that branch. A member that is down may have one.
+ */
+export function isEndNeeded(answer: SurvivorsAnswer | null): boolean {
+  if (answer?.state === 'held') return false;
+  return answer?.state !== 'lost' || answer.states.some(({ isPinned }) => !isPinned);
 }
 
 /** The CIDs that the name no longer holds once it has only these of its versions. */

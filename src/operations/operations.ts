@@ -173,6 +173,7 @@ export function createOperations(
       leads,
       pinsAtRisk: reported ? pinsAtRisk : null,
       ...(pinsBound !== undefined && { pinsBound }),
+      ...(answer.soleStates && { soleStates: answer.soleStates }),
       allocated: acting ? allocated : null,
       drained: drain !== null && isSealed && reported && !leads && pinsAtRisk === 0 && !isRehashing,
       owner: drain?.owner ?? null,

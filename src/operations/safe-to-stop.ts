@@ -24,6 +24,7 @@ import {
   type SafetyQuestion,
   safetyAnswerSchema,
   safetySchema,
+  soleStatesMax,
 } from '../wire/operation-message.ts';
 import type { SafeToStop } from './api.ts';
 
@@ -120,6 +121,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
     const { held, allocated, moreAtRisk = 0, bound, isSealed, namesAlone, lastParts } = impact;
+    const { soleStates = [] } = impact;
     const reserved = await reservedBy();
     const status = replica.status();
     const { term } = status;
@@ -137,11 +139,12 @@ export function createSafety(deps: SafetyDeps): Safety {
         code,
         detail: detail.slice(0, 512),
       })),
-      pinsAtRisk: atRisk(held ?? []).length + moreAtRisk,
+      pinsAtRisk: atRisk(held ?? []).length + moreAtRisk + soleStates.length,
       ...(bound !== undefined && { pinsBound: bound }),
       ...(isSealed !== undefined && { isSealed }),
       ...(namesAlone !== undefined && { namesAlone }),
       ...(lastParts !== undefined && { lastParts }),
+      ...(soleStates.length > 0 && { soleStates: soleStates.slice(0, soleStatesMax) }),
     };
   }
 

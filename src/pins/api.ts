@@ -92,7 +92,7 @@ export interface PinDeps extends CatalogWriter, Adding {
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   readonly waitForCopies: WaitForCopies;
   /** The nodes' tags and stores. */
-  stores(): Pick<Replication, 'taggedMembers' | 'upkeep'>;
+  stores(): Pick<Replication, 'taggedMembers' | 'upkeep' | 'survivors'>;
   /** The cluster's counts of pins and copies; null while they are unknown. */
   replication(): ReplicationSummary | null;
   /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */

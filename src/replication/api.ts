@@ -4,7 +4,13 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EndUpload, Prepare, StandInsAnswer, StandInsWanted } from '../wire/edit-protocol.ts';
-import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
+import type {
+  CopyStatus,
+  GapsAnswer,
+  Survivors,
+  SurvivorsAnswer,
+  TakersAnswer,
+} from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
@@ -57,6 +63,8 @@ export interface Replication {
   holding(peer: PeerId, waitMs: Ms): Promise<StopImpact>;
   /** A page of the allocated copies that do not count; null if no leader answers. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
+  /** Who has a version of a name, or what is left of its edits; null if no leader answers. */
+  survivors(question: Survivors): Promise<SurvivorsAnswer | null>;
 }
 
 export type ReplicationSummary = Answer<'Replication'>;

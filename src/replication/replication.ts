@@ -309,6 +309,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       content.provider() !== null ? (await engine.pins(null, 1)).length > 0 : content.hasFailed(),
     holding,
     gaps: requests.gaps,
+    survivors: requests.survivors,
     summary,
   };
 }

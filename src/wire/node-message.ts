@@ -144,6 +144,8 @@ const lagSchema = z.object({
 });
 export type NameLag = z.infer<typeof lagSchema>;
 
+const reportedLagSchema = lagSchema.extend({ node: z.string() });
+
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({
   epoch: hex32,
@@ -157,6 +159,8 @@ export const reportSchema = z.looseObject({
   pins: z.array(pinStatusSchema).max(reportPinsMax),
   gone: z.array(cid).max(reportPinsMax),
   lags: z.array(lagSchema).max(lastStatesMax).optional(),
+  /** `lags` reflects the log up to this entry. Absent if the node has no state of any name. */
+  lagsThrough: z.int().min(0).optional(),
   usage: z.object({
     bytesStored: z.number().min(0),
     bytesFree: z.number().min(0),
@@ -168,6 +172,8 @@ export const reportSchema = z.looseObject({
   garbageForMs: z.number().min(0).optional(),
   /** The states that the node would drop. Every report lists them all; absent if there are none. */
   lastStates: z.array(lastStateSchema).max(lastStatesMax).optional(),
+  /** More of them, which a move has left. Release 0.6 would release those on the move's copies. */
+  leftStates: z.array(lastStateSchema).max(lastStatesMax).optional(),
   /** Whether this node has an engine that can hold copies now. */
   holdsContent: z.boolean(),
   /**
@@ -213,10 +219,9 @@ const summarySchema = z.object({
   /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
   outsideRule: z.int().min(0).optional(),
   /** The newest states of the names whose current one no running node has. Absent if none. */
-  stranded: z
-    .array(lagSchema.extend({ node: z.string() }))
-    .max(lastStatesMax)
-    .optional(),
+  stranded: z.array(reportedLagSchema).max(lastStatesMax).optional(),
+  /** Further states that are all that is left, and that no rollback reaches. Absent if none. */
+  detached: z.array(reportedLagSchema).max(lastStatesMax).optional(),
   fetching: z.int().min(0),
   /** What the copies that are being fetched still lack. Absent if nothing. */
   bytesWaiting: z.number().min(0).optional(),
@@ -244,7 +249,7 @@ export const reportAnswerSchema = z.looseObject({
   /**
    * Pins of the report that its node is not allocated and that have their verified copies
    * elsewhere: where the node's own catalog says the same, it may forget them. Also those of its
-   * `lastStates` that may go.
+   * `lastStates` and `leftStates` that may go.
    */
   released: z.array(cid).max(reportPinsMax).default([]),
   summary: summarySchema.nullable().default(null),
@@ -321,6 +326,29 @@ export const gapsAnswerSchema = z.looseObject({
   next: cid.nullable(),
 });
 export type GapsAnswer = z.infer<typeof gapsAnswerSchema>;
+
+/** Who has this version of a name, or what is left of its edits? Asked of the leader. */
+export const survivorsSchema = z.looseObject({
+  name: z.string().max(64),
+  /** One that edits have passed since stands for the last that they made. */
+  version: z.int().min(0),
+  /** How long the leader may wait for the reports of running nodes. */
+  waitMs: z.number().min(0).max(60_000),
+});
+export type Survivors = z.infer<typeof survivorsSchema>;
+
+export const survivorsAnswerSchema = z.looseObject({
+  /**
+   * `held`: a node has confirmed its copy. `unknown`: a running node has yet to answer or report.
+   * `absent`: no running node has it, but a member is down. `lost`: no member has it.
+   */
+  state: z.enum(['held', 'unknown', 'absent', 'lost']),
+  /** The last states that it succeeds, newest first. `isOwn`: it is not of a removed name. */
+  states: z
+    .array(reportedLagSchema.extend({ isOwn: z.boolean(), isPinned: z.boolean() }))
+    .max(lastStatesMax),
+});
+export type SurvivorsAnswer = z.infer<typeof survivorsAnswerSchema>;
 
 /** The nodes that take the first copies of new content. The request has no body. */
 export const takersAnswerSchema = z.looseObject({
@@ -435,6 +463,8 @@ export function encodeNodeMessage(
     | HoldingsAnswer
     | Gaps
     | GapsAnswer
+    | Survivors
+    | SurvivorsAnswer
     | TakersAnswer
     | DaemonRequest
     | UpkeepRequest

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { ballotSchema } from './ballot-record.ts';
-import { peerId } from './fields.ts';
+import { cid, peerId } from './fields.ts';
 import { stopTurnMsMax } from './operation-command.ts';
 
 const text = z.string().max(512);
@@ -36,6 +36,8 @@ export type SafetyQuestion = z.infer<typeof safetySchema>;
 
 export const reasonSchema = z.looseObject({ code: z.string().max(64), detail: text });
 
+export const soleStatesMax = 5;
+
 export const safetyAnswerSchema = z.looseObject({
   /** The node that was asked acts as the leader; otherwise nothing else here counts. */
   acting: z.boolean(),
@@ -54,6 +56,11 @@ export const safetyAnswerSchema = z.looseObject({
   namesAlone: z.int().min(0).optional(),
   /** Pins that it has in part, and no other node has whole. Absent if there are none. */
   lastParts: z.int().min(0).optional(),
+  /** The first of its last states that no other node replaces. Absent if there are none. */
+  soleStates: z
+    .array(z.object({ name: z.string().max(64), cid, isDetached: z.boolean() }))
+    .max(soleStatesMax)
+    .optional(),
   /** The member itself leads. */
   leads: z.boolean(),
   /** The requested reservation was granted. */

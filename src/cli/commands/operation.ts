@@ -16,7 +16,7 @@ import {
   type Pause,
   type SafeToStop,
 } from '../../client/index.ts';
-import { boundText } from '../../replication/plan/safety.ts';
+import { boundText, soleStateText } from '../../replication/plan/safety.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -84,7 +84,8 @@ function drainText(state: Drain): string {
       : `${plural(pinsAtRisk, 'pin relies', 'pins rely')} on it`;
   const placed = allocated === null ? '' : `, ${allocated} are allocated`;
   const rules = state.pinsBound ? `; ${boundText(state.pinsBound)}: change them` : '';
-  return `${name} is draining: ${lead}${relying}${placed}${rules}\n`;
+  const sole = (state.soleStates ?? []).map((one) => `; ${soleStateText(one)}`).join('');
+  return `${name} is draining: ${lead}${relying}${placed}${rules}${sole}\n`;
 }
 
 /** Whether all remaining pins have rules that allow no other node. */

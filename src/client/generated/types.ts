@@ -2919,12 +2919,9 @@ export interface Replication {
   /** Pins whose rule too few nodes match; absent if none */
   outsideRule?: number;
   /** The newest state of each name whose current one no running node has */
-  stranded?: {
-    name: string;
-    cid: string;
-    index: number;
-    node: string;
-  }[];
+  stranded?: ReplicationStranded[];
+  /** States that are all that is left of some edits, and that no rollback reaches */
+  detached?: ReplicationStranded[];
   fetching: number;
   /** What those copies still lack; absent if nothing */
   bytesWaiting?: number;
@@ -4122,6 +4119,12 @@ export interface Drain {
   pinsAtRisk: number | null;
   /** The pins on the node whose rules match too few other nodes */
   pinsBound?: number;
+  /** The first of the last states of names on the node that no other node replaces */
+  soleStates?: {
+    name: string;
+    cid: string;
+    isDetached: boolean;
+  }[];
   allocated: number | null;
 }
 export interface Done {
@@ -5010,6 +5013,12 @@ type PinRequestStatusPin = {
   meta?: {
     [k: string]: string;
   };
+};
+type ReplicationStranded = {
+  name: string;
+  cid: string;
+  index: number;
+  node: string;
 };
 type AddPinBody = {
   cid: string;

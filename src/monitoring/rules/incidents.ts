@@ -87,6 +87,7 @@ export interface Situation {
     readonly withoutCopy?: number | undefined;
     readonly outsideRule?: number | undefined;
     readonly stranded?: readonly { name: string; cid: string; node: string }[] | undefined;
+    readonly detached?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly fetching: number;
     readonly unknown?: readonly UnknownCopies[];
   } | null;
@@ -607,6 +608,21 @@ function namesStranded({ replication }: Situation): Incident[] {
   return [{ code: 'name-unavailable', severity: 'critical', nodes: [], forMs: null, text }];
 }
 
+function statesDetached({ replication }: Situation): Incident[] {
+  const [first, ...others] = replication?.detached ?? [];
+  if (first === undefined) return [];
+  const { name, cid, node } = first;
+  const text = textOf([
+    `${node} has ${cid}, which is all that is left of some edits of a name ${name}.`,
+    'No rollback reaches it: the name has moved since, or the state may be that of a removed name.',
+    `Start the other holders, or keep it with ${run(`pin add ${cid}`)} and check its files.`,
+    ...(others.length === 0
+      ? []
+      : [`The same is true of ${plural(others.length, 'other state')}.`]),
+  ]);
+  return [{ code: 'state-detached', severity: 'critical', nodes: [], forMs: null, text }];
+}
+
 function versionsHeldBack({ namesHeldBack = [], pause }: Situation): Incident[] {
   const [first, ...others] = namesHeldBack;
   if (first === undefined) return [];
@@ -838,6 +854,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...pinsShort(situation),
     ...rulesUnmet(situation),
     ...namesStranded(situation),
+    ...statesDetached(situation),
     ...versionsHeldBack(situation),
     ...backupIncidents(situation.backupTargets ?? []),
     ...otherAlerts(situation, ofStores),

@@ -102,7 +102,10 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
   checkVersionCount(name, versions.length - 1, true);
   const kept = new Set(versions.map((one) => one.cid));
   const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));
-  const first = state.isNewBucket ? bucketSettings : settingsDefault;
+  const first = {
+    ...(state.isNewBucket ? bucketSettings : settingsDefault),
+    sinceIndex: rows.fence,
+  };
   const settings = { ...(record?.settings ?? first), copies: policy };
   return [
     ...writeName(name, record, { versions, settings }),

@@ -22,6 +22,10 @@ import {
   type ReportAnswer,
   reportAnswerSchema,
   reportSchema,
+  type Survivors,
+  type SurvivorsAnswer,
+  survivorsAnswerSchema,
+  survivorsSchema,
   type TakersAnswer,
   takersAnswerSchema,
 } from '../../wire/node-message.ts';
@@ -42,6 +46,8 @@ export interface PeerRequests {
   copies(cids: readonly CidText[], how?: Omit<Copies, 'cids'>): Promise<CopiesAnswer | null>;
   /** null if no leader answers. A leader of an older release does not know this request. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
+  /** null if no leader answers. A leader of release 0.6 does not know this request. */
+  survivors(question: Survivors): Promise<SurvivorsAnswer | null>;
   /** null if no leader answers. */
   takers(): Promise<TakersAnswer | null>;
 }
@@ -101,6 +107,10 @@ export function createPeerRequests(
       peers.serve('gaps', 'member', async (_from, body) =>
         encodeNodeMessage(await leader('gaps', decodeNodeMessage('gaps', gapsSchema, body))),
       );
+      peers.serve('survivors', 'member', async (_from, body) => {
+        const question = decodeNodeMessage('survivors', survivorsSchema, body);
+        return encodeNodeMessage(await leader('survivors', question));
+      });
       peers.serve('takers', 'member', async () => encodeNodeMessage(await leader('takers', null)));
       peers.serve('holdings', 'member', async (_from, body) => {
         const { cids, waitMs } = decodeNodeMessage('holdings', copiesSchema, body);
@@ -131,6 +141,12 @@ export function createPeerRequests(
           timeoutMs: askTimeoutMs,
         });
         return decodeNodeMessage('takers answer', takersAnswerSchema, answer);
+      }),
+    survivors: (question) =>
+      askLeader(async (to) => {
+        if (to === self) return leader('survivors', question);
+        const answer = await send(to, 'survivors', question, askTimeoutMs + question.waitMs);
+        return decodeNodeMessage('survivors answer', survivorsAnswerSchema, answer);
       }),
     gaps: (after) =>
       askLeader(async (to) => {

@@ -76,8 +76,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     store,
     state,
     garbageForMs: garbage.forMs,
-    lastStates: leases.offered,
-    lags: leases.lags,
+    leases,
     onReleased: (cids, sentMs) => {
       drops.release(cids, sentMs);
       if (!view.paused()) tracker.recheck(cids);

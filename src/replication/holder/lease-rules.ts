@@ -1,5 +1,6 @@
 /** The record of a lease (leases.ts), and the rules that compare the leases of one name. */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { type NameState, originOf, successorOf } from '../../catalog/name-lineage.ts';
 import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 
@@ -27,6 +28,8 @@ export interface Lease {
   retention: Retention;
   /** The copy is whole, and this node has no later state of its name. */
   isLast: boolean;
+  /** `isLast` reflects the log up to this entry. */
+  judgedThrough: LogIndex;
 }
 
 /** Unless it is `kept`, the lease is closed and its copy has no pin. */
@@ -34,7 +37,7 @@ type Retention =
   | { readonly type: 'kept' }
   | { readonly type: 'spent' }
   /** The last state of its name here. It may go once others have `version` or a later one. */
-  | { readonly type: 'offered'; readonly version: LogIndex };
+  | { readonly type: 'offered'; readonly version: LogIndex; readonly isLeft: boolean };
 
 export const kept: Retention = { type: 'kept' };
 
@@ -46,10 +49,12 @@ export interface Observation {
   readonly copy: CopyStatus | undefined;
 }
 
-/** This node lacks the current state of a name. */
+/** This node lacks the successor of a state (catalog/name-lineage.ts). */
 export interface Lag {
-  /** The name's current version. */
+  /** The successor's version. */
   readonly version: LogIndex;
+  /** Whether a move has left the state, so that the current version does not succeed it. */
+  readonly isLeft: boolean;
   /** Whether the node is fetching the difference, for which it needs its last state. */
   readonly isCatchingUp: boolean;
 }
@@ -70,9 +75,24 @@ function newestOf(states: readonly Observation[]): Observation[] {
   return states.filter(({ lease }) => lease.index === newest);
 }
 
+/** The newest complete state, and later ones that lack only damaged files. */
+function worthKeeping(states: readonly Observation[]): Observation[] {
+  const complete = newestOf(states.filter(({ copy }) => copy?.state === 'pinned'));
+  const later = states.filter(({ lease }) => lease.index > (complete[0]?.lease.index ?? -1));
+  // One damaged block, or a kubo that is down, must not cost the node all that it has.
+  const damaged = later.filter(({ lease }) => lease.wasComplete);
+  const withHoles = newestOf(later.filter(({ copy }) => copy?.lacksOnlyHoles));
+  return [...complete, ...damaged, ...withHoles];
+}
+
+/** The versions whose copies `lastStatesOf` needs to know. */
+export function successorsOf(current: LeasedName): NameState[] {
+  return [current, ...current.lineage.branches.flatMap(({ end, restored }) => [end, ...restored])];
+}
+
 /**
- * What this node keeps of a name whose current state it lacks: the newest complete state, and later
- * ones that lack only damaged files.
+ * What this node keeps of a name: the last states whose successor it lacks. It keeps nothing of a
+ * removed name, even if a later one has the same text.
  */
 export function lastStatesOf(
   ofName: readonly Observation[],
@@ -80,16 +100,20 @@ export function lastStatesOf(
   copies: ReadonlyMap<CidText, CopyStatus>,
 ): [Observation, Lag][] {
   if (current === null) return [];
-  const state = copies.get(current.cid)?.state;
-  if (state === 'pinned') return [];
-  // A holder that has no room for the difference must be able to make room.
-  const lag = { version: current.version, isCatchingUp: current.isAllocated && state !== 'failed' };
-  const complete = newestOf(ofName.filter(({ copy }) => copy?.state === 'pinned'));
-  const later = ofName.filter(({ lease }) => lease.index > (complete[0]?.lease.index ?? -1));
-  // One damaged block, or a kubo that is down, must not cost the node all that it has.
-  const damaged = later.filter(({ lease }) => lease.wasComplete);
-  const withHoles = newestOf(later.filter(({ copy }) => copy?.lacksOnlyHoles));
-  return [...complete, ...damaged, ...withHoles].map((seen) => [seen, lag]);
+  const { lineage, allocated } = current;
+  const own = ofName.filter(({ lease }) => originOf(lineage, lease.index) !== 'removed');
+  const bySuccessor = Map.groupBy(own, ({ cid, lease }) =>
+    successorOf(lineage, { cid, index: lease.index }),
+  );
+  return [...bySuccessor].flatMap(([left, states]): [Observation, Lag][] => {
+    const { cid, version } = left ?? current;
+    const state = copies.get(cid)?.state;
+    if (state === 'pinned') return [];
+    const isAllocated = left === null ? current.isAllocated : allocated.includes(cid);
+    // A holder that has no room for the difference must be able to make room.
+    const lag = { version, isLeft: left !== null, isCatchingUp: isAllocated && state !== 'failed' };
+    return worthKeeping(states).map((seen) => [seen, lag]);
+  });
 }
 
 /**
@@ -121,5 +145,6 @@ export function retentionOf(
   if (verdict === 'spend') return { type: 'spent' };
   if (verdict !== 'offer' || lag === undefined) return kept;
   // An offer keeps its version, or the leader's proof would never catch up with a busy name.
-  return retention.type === 'offered' ? retention : { type: 'offered', version: lag.version };
+  if (retention.type === 'offered' && !retention.isLeft && !lag.isLeft) return retention;
+  return { type: 'offered', version: lag.version, isLeft: lag.isLeft };
 }

@@ -8,9 +8,10 @@
  * to propose a fence. An upload holds its lease open for a time, and no entry relies on that.
  *
  * A copy may be dropped if one read of the catalog shows that its lease is closed and that it has
- * no pin. But a node that lacks the current state of a name keeps its last complete one, which may
- * be all that is left of the name. If it will not catch up, it offers that state to the leader, who
- * releases it once others have a later one (leader/last-states.ts).
+ * no pin. But a node keeps its last complete state of a name while it lacks the successor, because
+ * that state may be all that is left. A move is no successor (catalog/name-lineage.ts). If the node
+ * will not catch up, it offers the state to the leader, who releases it once others have the
+ * successor (leader/last-states.ts).
  */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -33,6 +34,7 @@ import {
   type Observation,
   postponedOf,
   retentionOf,
+  successorsOf,
   type Verdict,
 } from './lease-rules.ts';
 
@@ -68,10 +70,12 @@ export interface Leases {
   protects(cid: CidText, isPinned: boolean): boolean;
   /** Whether the end of a lease permits dropping the copy, if that has no pin. */
   isSpent(cid: CidText): boolean;
-  /** The last states of names that wait for the leader's release. */
-  offered(): LastState[];
-  /** The last whole states of the names whose current one this node lacks. */
+  /** The last states that wait for the leader's release. `isLeft`: those that a move has left. */
+  offered(which: { readonly isLeft: boolean }): LastState[];
+  /** The last whole states whose successor this node lacks. */
   lags(): NameLag[];
+  /** The entry up to which `lags` reflects the log; null if there is no state of any name. */
+  lagsThrough(): LogIndex | null;
   /** Keeps a leased copy until its re-hash has ended, even if edits pass it meanwhile. */
   keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T>;
   dropped(cid: CidText): void;
@@ -109,6 +113,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       rehashes: 0,
       retention: kept,
       isLast: false,
+      judgedThrough: context.appliedIndex(),
     };
     leases.set(cid, lease);
     lease.changes += 1;
@@ -142,6 +147,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       lease.isStored = true;
       lease.wasComplete = true;
       lease.isOfEpoch = stored.isOfEpoch;
+      lease.judgedThrough = 0;
     }
     isLoaded = true;
   }
@@ -211,7 +217,8 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     if (page.some(([, { isOfEpoch }]) => !isOfEpoch)) yield* runtime.call('catalog.catchUp', null);
     const facts = yield* query('leases.facts', { peer: self, cids, names });
     const currentOf = new Map(names.map((name, at) => [name, facts.names[at] ?? null]));
-    const asked = new Set([...cids, ...facts.names.flatMap((current) => current?.cid ?? [])]);
+    const successors = facts.names.flatMap((current) => (current ? successorsOf(current) : []));
+    const asked = new Set([...cids, ...successors.map(({ cid }) => cid)]);
     const held = yield* runtime.call('store.pinsOf', { cids: [...asked] });
     const copies = new Map(held.map((copy) => [copy.cid, copy]));
     const all = page.map(([cid, lease], at) => {
@@ -252,6 +259,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   function* judge(page: readonly Entry[]): Procedure {
+    const readIndex = context.appliedIndex();
     const { seen, lastStates, postponed } = yield* read(page);
     const by = Map.groupBy(
       seen,
@@ -262,6 +270,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       for (const one of group)
         one.lease.retention = retentionOf(one.lease, verdict, lastStates.get(one));
     for (const one of seen) one.lease.isLast = lastStates.has(one) && one.copy?.state === 'pinned';
+    for (const [, lease] of page) lease.judgedThrough = readIndex;
     if (
       lastStates.size > 0 ||
       by.has('wait') ||
@@ -313,10 +322,11 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     return type === 'spent' || (type === 'offered' && deps.isReleased(cid));
   }
 
-  function offered(): LastState[] {
+  function offered({ isLeft }: { readonly isLeft: boolean }): LastState[] {
     const states: LastState[] = [];
     for (const [cid, { name, retention }] of leases)
-      if (retention.type === 'offered') states.push({ cid, name, version: retention.version });
+      if (retention.type === 'offered' && retention.isLeft === isLeft)
+        states.push({ cid, name, version: retention.version });
     return states.slice(0, lastStatesMax);
   }
 
@@ -325,6 +335,14 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     for (const [cid, { name, index, isLast, isFenced }] of leases)
       if (isLast && isFenced) states.push({ name, cid, index });
     return states.slice(0, lastStatesMax);
+  }
+
+  function lagsThrough(): LogIndex | null {
+    if (!isLoaded) return 0;
+    let through = Infinity;
+    for (const { name, judgedThrough } of leases.values())
+      if (name !== '') through = Math.min(through, judgedThrough);
+    return through === Infinity ? null : through;
   }
 
   function* keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T> {
@@ -363,6 +381,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     isSpent,
     offered,
     lags,
+    lagsThrough,
     keepDuring,
     dropped: (cid) => void leases.delete(cid),
     *judgeAll() {

@@ -11,8 +11,6 @@ import { AgentError } from '../../base/error.ts';
 import type {
   CopyStatus,
   HolderState,
-  LastState,
-  NameLag,
   Report,
   ReportAnswer,
   Unvouched,
@@ -21,6 +19,7 @@ import { firstReportMs, reportPeriodMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
 import type { Exceptions } from './exceptions.ts';
+import type { Leases } from './leases.ts';
 import type { StoreWatch } from './store-watch.ts';
 
 /** Changes within this time go in one report. */
@@ -35,8 +34,7 @@ export interface ReporterDeps {
   readonly store: StoreWatch;
   readonly state: () => HolderState;
   readonly garbageForMs: () => Ms | null;
-  readonly lastStates: () => LastState[];
-  readonly lags: () => NameLag[];
+  readonly leases: Pick<Leases, 'offered' | 'lags' | 'lagsThrough'>;
   /** The leader has answered a report that was sent at `sentMs`. */
   readonly onReleased: (cids: readonly CidText[], sentMs: Ms) => void;
 }
@@ -76,8 +74,10 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     const { state } = part;
     const sentMs = runtime.nowMs();
     const garbageForMs = deps.garbageForMs();
-    const lastStates = deps.lastStates();
-    const lags = deps.lags();
+    const lastStates = deps.leases.offered({ isLeft: false });
+    const leftStates = deps.leases.offered({ isLeft: true });
+    const lags = deps.leases.lags();
+    const lagsThrough = deps.leases.lagsThrough();
     seq += 1;
     const report: Report = {
       full: false,
@@ -90,7 +90,9 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
       usage: deps.store.usage() ?? noUsage,
       ...(garbageForMs !== null && { garbageForMs }),
       ...(lastStates.length > 0 && { lastStates }),
+      ...(leftStates.length > 0 && { leftStates }),
       ...(lags.length > 0 && { lags }),
+      ...(lagsThrough !== null && { lagsThrough }),
       epoch: context.epoch(),
       incarnation: context.incarnation,
       holdsContent: context.holdsContent(),

@@ -17,6 +17,8 @@ import type {
   Report,
   ReportAnswer,
   Summary,
+  Survivors,
+  SurvivorsAnswer,
   TakersAnswer,
 } from '../../wire/node-message.ts';
 import type { Machine } from '../machine/api.ts';
@@ -25,7 +27,7 @@ import type { Limits } from '../machine/limits.ts';
 import type { Procedure, Runtime } from '../machine/runtime.ts';
 import type { NodeView } from '../plan/observed.ts';
 import type { Cluster } from '../plan/pin-copies.ts';
-import type { HeldPin } from '../plan/safety.ts';
+import type { HeldPin, SoleState } from '../plan/safety.ts';
 import type { Observed } from './observed.ts';
 
 /** The timeout of a challenge, for both sender and executor. */
@@ -63,6 +65,8 @@ export interface StopImpact {
   readonly namesAlone?: number;
   /** Pins that it has in part, and no other node has whole. They are at risk only in a drain. */
   readonly lastParts?: number;
+  /** Its last states of names that no staying node replaces. */
+  readonly soleStates?: readonly SoleState[];
   /** Whether the answer follows the seal of its drain. Absent if the cluster is too old for one. */
   readonly isSealed?: boolean;
   /** Pins whose allocation names it. */
@@ -80,6 +84,8 @@ export interface LeaderServices {
   }): CopiesAnswer;
   /** The next pins with allocated copies that do not count although their nodes do. */
   gaps(args: { after: CidText | null }): GapsAnswer;
+  /** Whether a node has this version of a name, and otherwise what is left of its edits. */
+  survivors(args: Survivors): SurvivorsAnswer;
   /** The nodes that take the first copies of new content. */
   takers(args: null): TakersAnswer;
   standIns(args: StandInsWanted): StandInsAnswer;

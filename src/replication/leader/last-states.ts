@@ -1,7 +1,7 @@
 /**
- * Releases the last state of a name on a node that will not get the current one. That state has no
- * pin any more, but it is all that is left of the name if the present holders are lost. So it goes
- * only while `min` of them have re-hashed a later one.
+ * Releases the last state of a name on a node that will not get its successor. That state has no
+ * pin any more, but it is all that is left of its edits if the successor's holders are lost. So it
+ * goes only while `min` of them have re-hashed the successor (catalog/name-lineage.ts).
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { NameHead } from '../../catalog/query-name-heads.ts';
@@ -9,7 +9,7 @@ import type { LastState } from '../../wire/node-message.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
-import { createNamePositions, crediblePeersOf, type Position } from './name-positions.ts';
+import { createNamePositions, crediblePeersOf, lineOf, type Position } from './name-positions.ts';
 import type { NameProofs } from './name-proofs.ts';
 
 export interface LastStates {
@@ -20,8 +20,10 @@ export interface LastStates {
   releasable(peer: PeerId): CidText[];
 }
 
-/** The other holders of a name, as of the last look. */
+/** The other holders of a state's successor, as of the last look. */
 interface Successors {
+  /** The key of their proofs. */
+  readonly line: string;
   readonly positions: readonly Position[];
   readonly needed: number;
   readonly untilMs: Ms;
@@ -29,9 +31,12 @@ interface Successors {
 
 interface Waiting {
   states: readonly LastState[];
+  /** By the key of the offer. */
   successors: ReadonlyMap<string, Successors>;
   isLooking: boolean;
 }
+
+const keyOf = ({ name, version }: LastState): string => `${name} ${version}`;
 
 export function createLastStates(context: LeaderContext, proofs: NameProofs): LastStates {
   const { runtime, query } = context;
@@ -48,32 +53,41 @@ export function createLastStates(context: LeaderContext, proofs: NameProofs): La
   const isReplaced = (peer: PeerId, { pin }: NameHead): boolean =>
     !context.isDraining(peer) || pin.allocation.peers.length >= pin.max;
 
-  function* findSuccessors(peer: PeerId): Procedure<Map<string, Successors>> {
+  function* findSuccessors(
+    peer: PeerId,
+    offers: readonly LastState[],
+  ): Procedure<Map<string, Successors>> {
     const untilMs = runtime.nowMs() + reportLastsMs(context.members().length);
-    const all = yield* query('names.heads', { names: namesOf(peer) });
-    const heads = all.filter((head) => isReplaced(peer, head));
+    const states = offers.map(({ name, version }) => ({ name, index: version }));
+    const all = yield* query('names.successions', { states });
+    const heads = offers.flatMap((offer, at) => {
+      const head = all[at]?.head;
+      return head !== undefined && isReplaced(peer, head) ? { offer, head } : [];
+    });
     const found = createNamePositions(context);
-    yield* found.refresh(heads);
+    yield* found.refresh(heads.map(({ head }) => head));
     const staying = stayingBeside(peer);
     return new Map(
-      heads.map((head) => {
+      heads.map(({ offer, head }) => {
         const needed = Math.max(1, head.pin.min);
-        return [head.name, { positions: found.of(head, staying), needed, untilMs }];
+        const positions = found.of(head, staying);
+        return [keyOf(offer), { line: lineOf(head), positions, needed, untilMs }];
       }),
     );
   }
 
-  function prove({ name, version }: LastState, successors: Successors | undefined): void {
+  function prove({ version }: LastState, successors: Successors | undefined): void {
     const later = successors?.positions.filter((position) => position.version >= version) ?? [];
     if (successors === undefined || later.length < successors.needed) return;
+    const { line } = successors;
     for (const position of later)
-      if (!proofs.isProved(name, position.peer, version)) proofs.ask(name, position);
+      if (!proofs.isProved(line, position.peer, version)) proofs.ask(line, position);
   }
 
   function* look(peer: PeerId, waiting: Waiting): Procedure {
     try {
-      waiting.successors = yield* findSuccessors(peer);
-      for (const state of waiting.states) prove(state, waiting.successors.get(state.name));
+      waiting.successors = yield* findSuccessors(peer, waiting.states);
+      for (const state of waiting.states) prove(state, waiting.successors.get(keyOf(state)));
     } finally {
       waiting.isLooking = false;
     }
@@ -96,11 +110,14 @@ export function createLastStates(context: LeaderContext, proofs: NameProofs): La
     const waiting = nodes.get(peer);
     if (waiting === undefined || !context.mayAct()) return [];
     const staying = stayingBeside(peer);
-    const isSucceeded = ({ name, version }: LastState): boolean => {
-      const successors = waiting.successors.get(name);
+    const isSucceeded = (state: LastState): boolean => {
+      const { version } = state;
+      const successors = waiting.successors.get(keyOf(state));
       if (successors === undefined || runtime.nowMs() >= successors.untilMs) return false;
-      const proved = successors.positions.filter(
-        (other) => staying.has(other.peer) && proofs.isProved(name, other.peer, version),
+      const { line, positions } = successors;
+      const later = positions.filter((other) => other.version >= version);
+      const proved = later.filter(
+        (other) => staying.has(other.peer) && proofs.isProved(line, other.peer, version),
       );
       return proved.length >= successors.needed;
     };

@@ -31,6 +31,7 @@ import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
 import { createStandIns } from './stand-ins.ts';
 import { stopImpactOf } from './stop-impact.ts';
+import { survivorsOf } from './stranded-names.ts';
 
 const periodMs: Ms = 5000;
 /** In a burst, a round is followed by the idle time of this much work, so that its groups grow. */
@@ -67,6 +68,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     proofs: createProofs(context, onCopies),
     nameProofs: createNameProofs(context),
     lastStates,
+    isAnyPinShort: (): boolean => reconciler.counts()?.summary.underReplicated !== 0,
   };
   const underWay = createCopiesUnderWay(runtime.nowMs);
   const budget = createRepairBudget({
@@ -146,7 +148,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
         const resend = yield* takeReport(context, { from, report }, onCopies);
         const claim = observed.node(from)?.claim;
         if (report.full || !claim || !isCredibleClaim(claim)) forgetNameProofs(from);
-        lastStates.note(from, report.lastStates ?? []);
+        lastStates.note(from, [...(report.lastStates ?? []), ...(report.leftStates ?? [])]);
         return {
           leads: true,
           resend,
@@ -166,6 +168,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
         return knownCopies(context, question);
       },
       gaps: ({ after }) => knownGaps(context, after),
+      survivors: (question) => survivorsOf(context, question),
       takers: () => immediately(listTakers(context)),
       standIns: standIns.grant,
       stopImpact: (question) => stopImpactOf(context, question, stopDeps),

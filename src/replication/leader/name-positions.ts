@@ -5,7 +5,8 @@
  * one, or with the leader's consent (last-states.ts).
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { NameHead, NameState } from '../../catalog/query-name-heads.ts';
+import type { NameState } from '../../catalog/name-lineage.ts';
+import type { NameHead } from '../../catalog/query-name-heads.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { isCredibleClaim } from '../plan/copy-state.ts';
 import { isStoring } from '../plan/observed.ts';
@@ -32,6 +33,10 @@ interface Watched {
   readonly positions: Map<PeerId, Position>;
 }
 
+/** Tells a name's newest states from those that a move has left. One can't stand for the other. */
+export const lineOf = ({ name, isLeft, states }: NameHead): string =>
+  isLeft ? `${name}:${states[0].version}` : name;
+
 /** The storing members that are connected and reporting, and whose store works. */
 export function crediblePeersOf(context: LeaderContext): Set<PeerId> {
   const disconnected = context.disconnected();
@@ -47,19 +52,20 @@ export function createNamePositions(context: LeaderContext): NamePositions {
   const { runtime, observed, limits } = context;
   const watched = new Map<string, Watched>();
 
-  function watch({ name, states }: NameHead): void {
-    const known: Watched = watched.get(name) ?? { states: [], positions: new Map() };
+  function watch(head: NameHead): void {
+    const { states } = head;
+    const known: Watched = watched.get(lineOf(head)) ?? { states: [], positions: new Map() };
     const byVersion = new Map<LogIndex, NameState>();
     for (const state of [...states, ...known.states]) byVersion.set(state.version, state);
     const all = [...byVersion.values()].sort((a, b) => b.version - a.version);
     known.states = all.slice(0, statesMax);
-    watched.set(name, known);
+    watched.set(lineOf(head), known);
   }
 
   function* ask(peer: PeerId, heads: readonly NameHead[]): Procedure {
     const own = heads
       .filter(({ pin }) => pin.allocation.peers.includes(peer))
-      .flatMap(({ name }) => watched.get(name) ?? []);
+      .flatMap((head) => watched.get(lineOf(head)) ?? []);
     const cids = own.flatMap(({ states }) => states.map(({ cid }) => cid));
     const whole = new Set<CidText>();
     for (let at = 0; at < cids.length; at += limits.page) {
@@ -83,9 +89,9 @@ export function createNamePositions(context: LeaderContext): NamePositions {
       for (const head of heads) watch(head);
       yield* runtime.all([...crediblePeersOf(context)].map((peer) => ask(peer, heads)));
     },
-    of: ({ name, pin }, peers) =>
-      pin.allocation.peers
-        .flatMap((peer) => watched.get(name)?.positions.get(peer) ?? [])
+    of: (head, peers) =>
+      head.pin.allocation.peers
+        .flatMap((peer) => watched.get(lineOf(head))?.positions.get(peer) ?? [])
         .filter((position) => peers.has(position.peer) && !isDoubted(position)),
   };
 }

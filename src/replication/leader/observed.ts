@@ -45,6 +45,7 @@ interface KeptNode {
   holdsContent: boolean;
   usage: Report['usage'];
   lags: Report['lags'];
+  lagsThrough: Report['lagsThrough'];
   /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
   garbageSinceMs: Ms | null;
   claim: Claim;
@@ -121,6 +122,7 @@ function begin(from: PeerId, report: Report, claim: Claim): KeptNode {
     holdsContent: report.holdsContent,
     usage: report.usage,
     lags: report.lags,
+    lagsThrough: report.lagsThrough,
     garbageSinceMs: null,
     claim,
     listedAtIndex: 0,
@@ -212,6 +214,7 @@ export function createObserved(): Observed {
       node.holdsContent = report.holdsContent;
       node.usage = report.usage;
       node.lags = report.lags;
+      node.lagsThrough = report.lagsThrough;
       node.garbageSinceMs = report.garbageForMs === undefined ? null : nowMs - report.garbageForMs;
       const changed = new Set<CidText>();
       for (const status of report.pins) {

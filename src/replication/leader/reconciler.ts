@@ -278,7 +278,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const checking = found.checking + uploads;
     const arriving = fresh - uploads;
     const withoutCopy = Math.min(short, deviations.withoutCopy());
-    const stranded = short > 0 ? yield* strandedNames(context) : [];
+    const left = short > 0 ? yield* strandedNames(context) : {};
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]
       .filter(({ state }) => state === 'alive')
@@ -291,7 +291,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       ...(withoutCopy > 0 && { withoutCopy }),
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
-      ...(stranded.length > 0 && { stranded }),
+      ...left,
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
       ...(bytesWaiting > 0 && { bytesWaiting }),
       failed: totals.reduce((sum, { failed }) => sum + failed, 0),

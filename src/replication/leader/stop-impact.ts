@@ -6,7 +6,8 @@
  * The answer covers the pins that existed when it was asked for, and waits for those whose copies
  * are still being made. Later pins are left out, or no node could stop while adds go on. Within a
  * budget, the copies that would stay are re-hashed first, the pins with the fewest of them before
- * the others. A name counts with its current state, however new that is (stop-names.ts).
+ * the others. A name counts with its current state, however new that is (stop-names.ts). A
+ * last state counts although it has no pin (sole-states.ts).
  *
  * "Drained" must hold for later edits too. So once the other holders are close, the drain is sealed
  * (catalog/drain-seals.ts), and the question begins again.
@@ -24,6 +25,7 @@ import { atRisk } from '../plan/safety.ts';
 import { storedBytesOf } from '../plan/stored-size.ts';
 import { type LeaderContext, type StopImpact, stopRehashBytesMax } from './api.ts';
 import type { Proofs } from './proofs.ts';
+import { locateSuccessors, mayHideStates, type SoleStates } from './sole-states.ts';
 import { createStopNames, type StopNames, type StopNamesDeps } from './stop-names.ts';
 
 const changePagesMax = 10;
@@ -31,6 +33,8 @@ const pollMs: Ms = 100;
 
 export interface StopDeps extends StopNamesDeps {
   readonly proofs: Proofs;
+  /** As of the last round of the plan, and true before the first. */
+  readonly isAnyPinShort: () => boolean;
 }
 
 interface Question {
@@ -53,6 +57,7 @@ interface Evidence {
   readonly own: NodeView;
   readonly pins: readonly PinRecord[];
   readonly names: StopNames;
+  readonly soleStatesOf: SoleStates;
   /** The pins at risk among those that are counted by their placements. */
   readonly moreAtRisk: number;
 }
@@ -205,7 +210,7 @@ function* readPins(
 /** Judges the pins and the busy names by the members' present states. */
 function judge(
   context: LeaderContext,
-  { own, pins, names, moreAtRisk }: Evidence,
+  { own, pins, names, soleStatesOf, moreAtRisk }: Evidence,
   proofs: Proofs,
 ): Omit<Assessment, 'allocated'> {
   const cluster = context.cluster();
@@ -238,6 +243,7 @@ function judge(
       return { cid: one.pin.cid, min: one.min, verifiedElsewhere: verifiedOf(one).length };
     }),
   ];
+  const soleStates = soleStatesOf(staying);
   const namesAlone = busy.filter((one) => one.mayWriteAlone).length;
   return {
     held,
@@ -245,9 +251,10 @@ function judge(
     unproved,
     ...(namesAlone > 0 && { namesAlone }),
     ...(parts.size > 0 && { lastParts: parts.size }),
-    isPending: !isHopeless && atRisk(held).length + unproved > 0,
+    ...(soleStates.length > 0 && { soleStates }),
+    isPending: !isHopeless && atRisk(held).length + soleStates.length + unproved > 0,
     maySeal:
-      moreAtRisk === 0 &&
+      moreAtRisk + soleStates.length === 0 &&
       short.every(({ pin }) => names.isOfRun(pin)) &&
       busy.every((one) => one.isClose && !one.isUnproved),
   };
@@ -260,8 +267,11 @@ function* assess(context: LeaderContext, asked: Question, deps: StopDeps): Proce
   const { count: allocated } = yield* query('allocations.count', { peer: asked.peer });
   const settled = { allocated, isPending: false };
   const own = lastKnown(context, asked.peer);
+  if (own !== null && mayHideStates(context, own, deps.isAnyPinShort()))
+    return { allocated, held: null, isPending: true };
   // A leecher or witness may hold copies from an earlier role. They count until others have them.
-  const isEmpty = allocated + deps.lastStates.namesOf(asked.peer).length === 0;
+  const lags = context.observed.node(asked.peer)?.lags ?? [];
+  const isEmpty = allocated + lags.length + deps.lastStates.namesOf(asked.peer).length === 0;
   if (own === null || (!isStoring(own.role) && isEmpty && own.listed.size === 0))
     return { ...settled, held: [], maySeal: true };
   // A damaged store is taken to hold every copy that it may, so that its node can stop for repair.
@@ -287,9 +297,10 @@ function* assess(context: LeaderContext, asked: Question, deps: StopDeps): Proce
   const pins = yield* readPins(context, asked, cids);
   const cluster = context.cluster();
   yield* names.locate((pin) => mayHold(pin, own, cluster));
+  const soleStatesOf = yield* locateSuccessors(context, own);
   // The rest runs in one step, so a node that stopped meanwhile is not included.
   if (vouching().join() !== others.join()) return { allocated, held: null, isPending: true };
-  const verdict = judge(context, { own, pins, names, moreAtRisk }, deps.proofs);
+  const verdict = judge(context, { own, pins, names, soleStatesOf, moreAtRisk }, deps.proofs);
   return { allocated, ...(bound > 0 && { bound }), ...verdict };
 }
 

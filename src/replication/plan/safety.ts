@@ -30,6 +30,14 @@ export interface HeldPin {
   readonly verifiedElsewhere: number;
 }
 
+/** A last state of a name, whose successor no other node has. */
+export interface SoleState {
+  readonly name: string;
+  readonly cid: CidText;
+  /** Whether a plain rollback does not reach it. */
+  readonly isDetached: boolean;
+}
+
 export interface SafetyInput {
   readonly peer: PeerId;
   readonly isMember: boolean;
@@ -48,6 +56,7 @@ export interface SafetyInput {
   readonly bound?: number | undefined;
   /** Pins whose other copies are still being re-hashed. */
   readonly unproved?: number | undefined;
+  readonly soleStates?: readonly SoleState[] | undefined;
   /** Why `held` is null, if the member has said so. */
   readonly cause?: string | undefined;
 }
@@ -61,6 +70,14 @@ export const atRisk = (held: readonly HeldPin[]): HeldPin[] =>
 
 export const boundText = (pins: number): string =>
   `the rules of ${plural(pins, 'pin')} match too few other nodes`;
+
+export function soleStateText({ name, cid, isDetached }: SoleState): string {
+  const remedy = isDetached ? `pin add ${cid}` : `name rollback ${name}`;
+  return (
+    `it has a state of @${name}, ${cid}, and no other node has a later one; ` +
+    `start the other holders, or keep that state with 'bellwether ${remedy}'`
+  );
+}
 
 export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   const { peer, voters, outgoing, sound, held } = input;
@@ -84,6 +101,8 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
     const detail = `it has not reported its pins to the leader${cause}`;
     reasons.push({ code: 'not-reported', detail });
   }
+  for (const state of input.soleStates?.slice(0, namedMax) ?? [])
+    reasons.push({ code: 'pins', detail: soleStateText(state) });
   const risky = atRisk(held ?? []);
   const count = risky.length + (input.moreAtRisk ?? 0);
   if (count > 0) {

@@ -84,8 +84,8 @@ interface Heard {
   unvouchedMs: Ms | null;
 }
 
-export const isSafeToStop = ({ held, moreAtRisk, unproved }: StopImpact): boolean =>
-  held !== null && atRisk(held).length === 0 && !moreAtRisk && !unproved;
+export const isSafeToStop = ({ held, moreAtRisk, unproved, soleStates }: StopImpact): boolean =>
+  held !== null && atRisk(held).length === 0 && !moreAtRisk && !unproved && !soleStates;
 
 export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
   const { world, pins, disks, blocksOf, limits } = deps;

@@ -43,6 +43,10 @@ export const Drain = z.object({
   /** null if no leader acts, or the leader has no full report from the node yet. */
   pinsAtRisk: int.nullable(),
   pinsBound,
+  soleStates: z
+    .array(z.object({ name: text, cid: text, isDetached: flag }))
+    .optional()
+    .describe('The first of the last states of names on the node that no other node replaces'),
   /** null: no leader acts. */
   allocated: int.nullable(),
 });

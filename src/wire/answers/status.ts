@@ -81,6 +81,10 @@ export const Replication = z.object({
     .array(z.object({ name: text, cid: text, index: int, node: text }))
     .optional()
     .describe('The newest state of each name whose current one no running node has'),
+  detached: z
+    .array(z.object({ name: text, cid: text, index: int, node: text }))
+    .optional()
+    .describe('States that are all that is left of some edits, and that no rollback reaches'),
   fetching: int,
   bytesWaiting: number.optional().describe('What those copies still lack; absent if nothing'),
   sending: z

@@ -255,6 +255,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     stores: () => ({
       taggedMembers: async () => agent.members as never,
       upkeep: () => Promise.reject(new AgentError('unavailable', 'there is no store here')),
+      survivors: async () => ({ state: 'held', states: [] }),
     }),
     whatIf: () => {
       throw new AgentError('unavailable', 'the agent has not joined');

@@ -75,15 +75,29 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
   }
 
   /** Moves the name as an edit does: the passed state loses its pin. null removes the name. */
-  function edit(name: string, state: PinRecord | null): number {
+  function edit(name: string, state: PinRecord | null, settings: object = {}): number {
     remove(ask('names.get', { name })?.versions[0].cid ?? '');
     index += 1;
-    writeRow(`$bw/name/${name}`, state && { versions: [{ cid: state.cid, edit: 'last' }] });
+    writeRow(
+      `$bw/name/${name}`,
+      state && { versions: [{ cid: state.cid, edit: 'last' }], settings },
+    );
     if (state === null) writeRow(fenceRow.at().key, { leases: index, tickets: 0 });
     else {
       const allocation = { ...state.allocation, version: index, reason: 'edit' };
       put({ ...state, name, kind: 'state', version: index, createdIndex: index, allocation });
     }
+    return index;
+  }
+
+  /** Points the name to other content. It keeps `keep` versions, each with its pin. */
+  function move(name: string, pin: PinRecord, keep = 10): number {
+    const { versions, settings } = present(ask('names.get', { name }), name);
+    for (const { cid } of versions.slice(keep - 1)) remove(cid);
+    index += 1;
+    const kept = versions.slice(0, keep - 1);
+    writeRow(`$bw/name/${name}`, { versions: [{ cid: pin.cid }, ...kept], settings });
+    put({ ...pin, name, version: index, createdIndex: index });
     return index;
   }
 
@@ -96,6 +110,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     /** Each of these is a log entry. */
     put: (pin: PinRecord) => put({ ...pin, version: ++index }),
     edit,
+    move,
     allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
       const pin = present(ask('pins.get', { cid }), cid);
       put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });

@@ -416,3 +416,10 @@ test('repaired damage leads to the status of its node, since the health score om
   const [text] = textsOf(damaged, { alerts: [alert('storage-damage', 'worker-1', 0)] });
   expect(text).toContain('Check the disk of worker-1. Run `bellwether status` there');
 });
+
+test('a detached state is named with a remedy that publishes nothing', () => {
+  const detached = [{ name: 'home', cid: 'bafyold', node: 'worker-2' }];
+  expect(textsOf({}, { replication: { underReplicated: 0, fetching: 0, detached } })).toEqual([
+    expect.stringMatching(/^worker-2 has bafyold, .* home\..*`bellwether pin add bafyold`/),
+  ]);
+});

@@ -56,6 +56,7 @@ function plan(
     {
       record: newest ? { ...recordOf('', 1000), versions: [newest, ...older] } : null,
       names: 0,
+      fence: 0,
       holds: [holdsOf('new', null), ...held],
       hasTombstone: false,
       indexing: fields.map(([, , indexing = 'none']) => indexing as Indexing),

@@ -1,5 +1,6 @@
 /** When a holder gives up the states of a name. It starts with the whole state `old`. */
 import { expect, test } from 'vitest';
+import type { LeasedName } from '../../../../src/catalog/query-edits.ts';
 import { type Observation, postponedOf } from '../../../../src/replication/holder/lease-rules.ts';
 import { leaseMs } from '../../../../src/replication/holder/leases.ts';
 import { pinStatus } from '../fake-engine.ts';
@@ -20,6 +21,12 @@ function setUp(indexes: Record<string, number> = { old: 5 }) {
       const version = holder.catalog.edit('home', pinRecord(cid, peers));
       settle();
       return version;
+    },
+    /** Points the name to content that this node has. */
+    move(cid: string, keep?: number) {
+      holder.copies.set(cid, pinStatus(cid));
+      holder.catalog.move('home', pinRecord(cid, ['me']), keep);
+      settle();
     },
     prepare(cid: string) {
       const wantedBy = { name: 'home', index: holder.catalog.appliedIndex() };
@@ -127,6 +134,63 @@ test('the last state of a removed name goes without the leader', () => {
   expect(held()).toEqual([]);
 });
 
+test('a last state of a removed name goes, although a new name has the same text', () => {
+  const { catalog, settle, held } = setUp();
+  const sinceIndex = catalog.edit('home', null);
+  catalog.edit('home', pinRecord('new', ['other']), { sinceIndex });
+  settle();
+  expect(held()).toEqual([]);
+});
+
+test('it stays if the new name does not record its beginning', () => {
+  const { catalog, edit, held } = setUp();
+  catalog.edit('home', null);
+  edit('new', 'other');
+  expect(held()).toEqual(['old']);
+});
+
+test('a last state outlasts a move, until the holder has the version that the move has left', () => {
+  const { edit, move, set, settle, held, seen } = setUp();
+  edit('new', 'me');
+  move('moved');
+  expect(held()).toEqual(['moved', 'new', 'old']);
+  expect(seen.reports.at(-1)?.lags).toEqual([{ name: 'home', cid: 'old', index: 5 }]);
+  expect(seen.reports.at(-1)?.leftStates).toBeUndefined();
+  set('new', 'pinned');
+  settle();
+  expect(held()).toEqual(['moved', 'new']);
+});
+
+test('after a move, an offer is one that an older leader does not read', () => {
+  const { edit, move, settle, held, offered, seen, leader } = setUp();
+  edit('new', 'other');
+  const version = edit('newer', 'other');
+  move('moved');
+  expect([held(), offered()]).toEqual([['moved', 'old'], undefined]);
+  expect(seen.reports.at(-1)?.leftStates).toEqual([{ cid: 'old', name: 'home', version }]);
+  leader.released = ['old'];
+  settle();
+  expect(held()).toEqual(['moved']);
+});
+
+test('a last state goes with the version that a move has left', () => {
+  const { edit, move, held } = setUp();
+  edit('new', 'other');
+  move('moved', 1);
+  expect(held()).toEqual(['moved']);
+});
+
+test('a holder reports up to which entry it has judged its states', () => {
+  const { edit, hold, release, settle, seen } = setUp();
+  const first = edit('new', 'other');
+  hold('store.pinsOf');
+  const second = edit('newer', 'other');
+  expect(seen.reports.at(-1)?.lagsThrough).toBe(first);
+  release();
+  settle();
+  expect(seen.reports.at(-1)?.lagsThrough).toBe(second);
+});
+
 test('a state that edits pass during its re-hash stays until that has ended', () => {
   const { prepare, edit, pass, held, hold, release, ask } = setUp();
   edit('old', 'me');
@@ -185,6 +249,6 @@ test('only a holder postpones states, and only those that it has yet to begin', 
   const running = { cid: 'a', lease: { index: 1 }, pin, copy: pinStatus('a', 'fetching') };
   const missing = { cid: 'b', lease: { index: 2 }, pin, copy: undefined };
   const postponed = (isAllocated: boolean) =>
-    postponedOf([running, missing] as Observation[], { cid: 'b', version: 3, isAllocated });
+    postponedOf([running, missing] as Observation[], { isAllocated } as LeasedName);
   expect([postponed(true), postponed(false)]).toEqual([[missing], []]);
 });

@@ -32,6 +32,8 @@ export class ScriptedNode {
   /** Its answer to the leader's question for its own states; null: it does not answer. */
   holdings: CopyStatus[] | null = null;
   lastStates: LastState[] | undefined;
+  lags: Report['lags'];
+  lagsThrough: Report['lagsThrough'];
   isSilent = false;
   isDraining = false;
   bytesStored = 0;
@@ -158,6 +160,8 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       usage: { bytesStored: scripted.bytesStored, bytesFree: scripted.bytesFree, blocks: 0 },
       garbageForMs: scripted.garbageForMs,
       lastStates: scripted.lastStates,
+      lags: scripted.lags,
+      lagsThrough: scripted.lagsThrough,
       holdsContent: true,
       ...claimOf(scripted),
       ...change,
