@@ -41,7 +41,7 @@ export const nameCopyBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/leader/last-states.ts',
-        find: ' && proofs.isProved(name, other.peer, version)',
+        find: ' && proofs.isProved(line, other.peer, version)',
         replace: '',
       },
     ],
@@ -56,6 +56,34 @@ export const nameCopyBugs: readonly PlantedBug[] = [
         find: '...lastStates.releasable(peer), ',
         replace: '',
       },
+    ],
+  },
+  {
+    name: 'move-succeeds-last-state',
+    what: 'a holder drops its last state for the content of a move',
+    directed: 'a move does not replace the only surviving state',
+    edits: [
+      {
+        file: 'replication/holder/lease-rules.ts',
+        find: '= left ?? current;',
+        replace: '= current;',
+      },
+    ],
+  },
+  {
+    name: 'stop-overlooks-last-state',
+    what: 'the answer on stopping a node leaves out its states that have no pin',
+    directed: 'the node with the only surviving state may not stop',
+    edits: [
+      { file: 'replication/leader/stop-impact.ts', find: 'soleStatesOf(staying)', replace: '[]' },
+    ],
+  },
+  {
+    name: 'name-inherits-states',
+    what: 'a new name takes the states of a removed one for its own',
+    directed: 'a state of a removed name is no state of the next one',
+    edits: [
+      { file: 'names/edit/entry.ts', find: 'sinceIndex: rows.fence', replace: 'sinceIndex: 0' },
     ],
   },
   {

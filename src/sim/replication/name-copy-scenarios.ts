@@ -12,7 +12,7 @@ import { askAboutStop } from './watch-leaders.ts';
 const triesMax = 20;
 
 /** Asks the leader, and calls `meanwhile` until it has answered. */
-function impactOf(stage: Stage, node: SimNode, meanwhile: () => unknown): StopImpact {
+export function impactOf(stage: Stage, node: SimNode, meanwhile: () => unknown): StopImpact {
   const answers: StopImpact[] = [];
   const leader = present(stage.fleet.acting(), 'a leader');
   askAboutStop(stage.fleet, leader, node.id, (impact) => answers.push(impact));

@@ -9,6 +9,7 @@ import { createSimAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
 import { editStories } from './edit-scenarios.ts';
 import { holeStories } from './hole-scenarios.ts';
+import { lastStateStories } from './last-state-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
 import { nameCopyStories } from './name-copy-scenarios.ts';
 import { namePlacementStories } from './name-placement-scenarios.ts';
@@ -299,4 +300,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   ...nameCopyStories,
   ...namePlacementStories,
   ...holeStories,
+  ...lastStateStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));
