@@ -137,6 +137,7 @@ const slowest = [
   'e2e/disk-sweep',
   'e2e/edits',
   'e2e/busy-buckets',
+  'e2e/last-states',
   'e2e/twins',
   'e2e/content',
   'e2e/backup',

@@ -70,6 +70,22 @@ export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
     expect(status, text).toBe(200);
   }
 
+  /** Makes a bucket on these workers, without an earlier version. Returns its holders. */
+  async function makeBucket(bucket: string, min: number, max: number, on = workers) {
+    await put(bucket, '');
+    const rule = on.flatMap((node) => ['--on', node]);
+    await must(master, 'pin', 'add', `@${bucket}`, '--min', `${min}`, '--max', `${max}`, ...rule);
+    // Otherwise this state would stay as a pin of its own.
+    await must(master, 'pin', 'rm', `@${bucket}`);
+    let holders: string[] = [];
+    await eventually(`${bucket} has ${max} holders`, async () => {
+      await put(`${bucket}/${randomBytes(8).toString('hex')}`, randomBytes(100));
+      holders = await allocatedOf(bucket);
+      return holders.length === max && holders.every((one) => on.includes(one)) ? null : holders;
+    });
+    return holders;
+  }
+
   /** Clients put new objects, each with its path as its text. */
   function keepBusy(bucket: string, { clients = 3, pauseMs = 0 } = {}) {
     const acknowledged: string[] = [];
@@ -108,6 +124,7 @@ export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
     holdersOf,
     rootOf,
     allocatedOf,
+    makeBucket,
     keepBusy,
   };
 }

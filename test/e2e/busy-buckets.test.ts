@@ -8,24 +8,9 @@ import { eventually } from './name-cluster.ts';
 import { command } from './operator.ts';
 import { blocksOf } from './stored-blocks.ts';
 
-const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf, allocatedOf, keepBusy } =
-  await useBucketCluster();
-
-/** Makes a bucket on the workers, without an earlier version. Returns its holders. */
-async function makeBucket(bucket: string, min: number, max: number): Promise<string[]> {
-  await put(bucket, '');
-  const rule = workers.flatMap((node) => ['--on', node]);
-  await must(master, 'pin', 'add', `@${bucket}`, '--min', `${min}`, '--max', `${max}`, ...rule);
-  // Otherwise this state would stay as a pin of its own.
-  await must(master, 'pin', 'rm', `@${bucket}`);
-  let holders: string[] = [];
-  await eventually(`${bucket} has ${max} holders`, async () => {
-    await put(`${bucket}/${randomBytes(8).toString('hex')}`, randomBytes(100));
-    holders = await allocatedOf(bucket);
-    return holders.length === max && !holders.includes(master) ? null : holders;
-  });
-  return holders;
-}
+const bucketCluster = await useBucketCluster();
+const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf } = bucketCluster;
+const { allocatedOf, makeBucket, keepBusy } = bucketCluster;
 
 test('a replaced holder that returns keeps its copy while the present holders are down', async () => {
   const [away = '', staying = ''] = await makeBucket('returning', 2, 2);
