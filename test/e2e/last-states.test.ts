@@ -23,7 +23,7 @@ const objectOf = (bucket: string): string => `an object of ${bucket}`;
 const oneLine = (text: string): string => text.replaceAll(/\s+/g, ' ');
 
 async function historyOf(bucket: string): Promise<{ cid: string; version: number }[]> {
-  return (await ask(master, `GET /v1/names/${bucket}/history`)).json.versions;
+  return (await ask(master, `GET /v1/names/${bucket}/history`)).json.versions as never;
 }
 
 /** Has the survivor judge its states, and delete the blocks of those that it gives up. */
@@ -125,12 +125,12 @@ test('the state of a removed bucket is deleted, and no rollback brings it into a
 test('the node with the only surviving state is not drained, and may neither stop nor leave', async () => {
   const adding = `POST /v1/content?name=file&min=1&max=1&on=${master}`;
   const { cid } = (await ask(master, adding, Buffer.from('other content'))).json;
-  await must(master, 'name', 'set', 'left', cid);
+  await must(master, 'name', 'set', 'left', present(cid, 'a CID'));
   await must(master, 'pin', 'add', '@left', '--min', '1', '--max', '1', '--on', master);
   await must(master, 'pin', 'rm', '@moved');
   for (const bucket of [...withHistory, 'reborn'])
     await must(master, 'name', 'rm', bucket, '--delete-key');
-  const editedMs = Date.parse((await ask(master, 'GET /v1/names/quiet')).json.updatedAt);
+  const editedMs = Date.parse(`${(await ask(master, 'GET /v1/names/quiet')).json.updatedAt}`);
   await eventually('the bucket is no longer busy', () => Date.now() < editedMs + busyMs || null);
 
   const asked = [['drain', survivor, '--wait', '5s'], ['safe-to-stop'], ['leave']];

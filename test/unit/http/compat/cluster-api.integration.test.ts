@@ -38,6 +38,7 @@ async function setUp(role: Role = 'master') {
   const asked: object[] = [];
   const stores: Record<keyof ReturnType<typeof agent.stores>, unknown> = {
     taggedMembers: async () => members,
+    survivors: async () => null,
     upkeep: async (_to: string, request: object) => void asked.push(request),
   };
   Object.assign(agent, { stores: () => stores });

@@ -108,7 +108,7 @@ function baseOf({ record, holders, base }: World, asked: { tickets?: []; keys?: 
 
 function rowsOf({ record }: World, { cid }: { cid: string }): EditRows {
   const holds = { cid, pin: null, count: 0, names: [], shares: 0, pinVersion: 0, rowVersion: 0 };
-  return { record, names: 0, holds: [holds], hasTombstone: false, indexing: ['none'] };
+  return { record, names: 0, fence: 0, holds: [holds], hasTombstone: false, indexing: ['none'] };
 }
 
 /** The CID of a state is that of its base, followed by the paths of its edits. */
