@@ -212,6 +212,9 @@ export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
     const wanted = isEnding ? page.flatMap((known) => requestOf(known, nowMs)) : [];
     const requests = await planAdoptedRequests(deps, wanted);
     return page.map((known) => {
+      // With one pinset, the leader decides about each pin whose removal it does not hold.
+      if (isShared && known.row?.held === undefined)
+        return { result: known.pin === null ? 'none' : 'kept', commands: [] };
       if (!body.keep && followsRemoval(known, nowMs) && (isShared || !known.row?.isOwn))
         return {
           result: 'removed',

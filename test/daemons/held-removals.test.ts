@@ -45,22 +45,26 @@ test('a seen unpin is followed, and a vanished pinset waits for the operator', a
   }
 
   const kept = await add('kept');
+  const unwanted = await add('unwanted');
   await fetch(`${peer.url}/pins/${await add('unpinned')}`, { method: 'DELETE' });
-  await poll(pins).toEqual(['kept']);
+  await poll(pins).toEqual(['kept', 'unwanted']);
 
   await peer.end();
   rmSync(join(folder, 'pebble'), { recursive: true });
   peer = await startService({ folder, kubo: kubo.url });
   await add('later');
-  await poll(async () => (await run('status')).out).toContain('1 pin gone from ipfs-cluster');
+  await poll(async () => (await run('status')).out).toContain('2 pins gone from ipfs-cluster');
   const unconfirmed = await adopt('--confirm-many');
   expect(unconfirmed).toMatchObject({ exit: 4, out: expect.stringContaining(`${kept}  kept`) });
-  expect(await pins()).toEqual(['kept', 'later']);
+  expect(await pins()).toEqual(['kept', 'later', 'unwanted']);
   await kubo.ipfs('repo', 'gc');
   expect(await kubo.ipfs('cat', '--offline', kept)).toBe('kept'.repeat(1000));
 
-  expect(await adopt('--keep-removed')).toMatchObject({ exit: 0 });
+  await run('pin', 'add', kept);
   await poll(async () => (await fetch(`${peer.url}/allocations/${kept}`)).status).toBe(200);
+  expect(await adopt('--confirm-many', '--yes')).toMatchObject({ exit: 0 });
+  expect(await pins()).toEqual(['kept', 'later']);
+  await poll(async () => (await run('audit', '-n', '1')).out).toContain(`unwanted, ${unwanted}`);
 });
 
 test('a port that another program owns names no process of the service', async () => {

@@ -4838,7 +4838,7 @@ export interface AdoptedCids {
 }
 export interface AdoptedRemovals {
   removed: number;
-  /** Pins that stay, because they were made or changed here, or are needed */
+  /** Pins that stay: they were made or changed here, are needed, or are not held */
   kept: number;
   /** Pins that have become pinning requests, at the end of an adoption */
   requests: number;

@@ -1,6 +1,7 @@
 /** Writes a request to the audit log once its outcome is known. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AuditLog, Caller, Change } from '../../node/access/api.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import { withoutShareSecrets } from '../../wire/share.ts';
 import type { Exchange, Route } from './route.ts';
 
@@ -48,6 +49,13 @@ function editsIn(body: unknown): string[] {
     const origin = typeof source === 'string' ? ` from ${source}` : '';
     return `${type} /${paths.join(' to /')}${origin}`;
   });
+}
+
+/** The names and CIDs of the pins that an adoption has removed. Its body only offers some. */
+function removalsIn(body: unknown, answer: unknown): string[] {
+  const { dryRun } = (body ?? {}) as { readonly dryRun?: unknown };
+  const { pins = [] } = (answer ?? {}) as Partial<Answer<'AdoptedRemovals'>>;
+  return dryRun === true ? [] : pins.flatMap(({ name, cid }) => (name ? [name, cid] : cid));
 }
 
 /** A token or a share's link may be sent by mistake in any field. `ipfs` sends --api-auth along. */
@@ -108,6 +116,8 @@ export function auditRequest(
   reply: FastifyReply,
 ): void {
   auditChange(log, token, { request, reply }, () => {
+    if (request.routeOptions.url === '/v1/adoption/removals')
+      return { path: request.url, subjects: removalsIn(request.body, answers.get(request)) };
     // A PUT names its subject in the path, and its body may be the user's own data.
     const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
     const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];

@@ -34,7 +34,7 @@ export const AdoptedPins = z.object({
 export const AdoptedCids = z.object({ cids: texts, next });
 export const AdoptedRemovals = z.object({
   removed: int,
-  kept: int.describe('Pins that stay, because they were made or changed here, or are needed'),
+  kept: int.describe('Pins that stay: they were made or changed here, are needed, or are not held'),
   requests: int.describe('Pins that have become pinning requests, at the end of an adoption'),
   allowed: int.describe('The removals that need no confirmation'),
   pins: z

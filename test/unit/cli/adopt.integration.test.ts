@@ -281,19 +281,24 @@ test('with the engine ipfs-cluster, another cluster is refused', async () => {
   expect(bench.log.index()).toBe(before);
 });
 
-test('with the engine ipfs-cluster, pins that are merely missing need their own consent', async () => {
-  const { adopt, bench, ours, theirs, sharePinsetWith } = await setUp([pinOf(1), pinOf(2)]);
+test('with the engine ipfs-cluster, only held pins go, and merely missing ones need --yes', async () => {
+  const pins = [1, 2, 3].map((n) => pinOf(n));
+  const { adopt, bench, ours, theirs, sharePinsetWith } = await setUp(pins);
   await sharePinsetWith('theirs-1');
   await adopt();
   theirs.pins = [];
-  for (const known of queries['clusterPins.get'](bench.db, { cids: [cidOf(qm(1))] }))
-    bench.run({ type: 'batch', commands: heldRemoval(known, 'unpinned') });
+  const hold = (n: number, reason: 'unpinned' | 'missing'): void => {
+    for (const known of queries['clusterPins.get'](bench.db, { cids: [cidOf(qm(n))] }))
+      bench.run({ type: 'batch', commands: heldRemoval(known, reason) });
+  };
+  hold(1, 'unpinned');
+  hold(2, 'missing');
   expect(await adopt()).toMatchObject({ code: 4, removed: 0 });
   const err = expect.stringContaining('--yes');
   expect(await adopt('--confirm-many')).toMatchObject({ code: 4, removed: 1, err });
   expect([1, 2].map((n) => ours(n) !== null)).toEqual([false, true]);
   expect(await adopt('--confirm-many', '--yes')).toMatchObject({ code: 0, removed: 1 });
-  expect(ours(2)).toBeNull();
+  expect([1, 2, 3].map((n) => ours(n) !== null)).toEqual([false, false, true]);
 });
 
 test('an allocated peer that is down stops the adoption, unless its node is known', async () => {
