@@ -335,6 +335,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const daemon = deps.daemons().one('ipfs_cluster_service');
     const endpoint = daemon.endpoint();
     if (daemon.view().state !== 'running' || endpoint === null) {
+      listAtMs = 0; // it may come back without its latest pins
       const detail = `the leader's ipfs-cluster-service is ${daemon.view().state}`;
       return { ...waiting, code: 'no-trusted-service', detail };
     }
