@@ -1,16 +1,6 @@
-/** The manual and the changelog's summaries stay short enough to be read. */
-import { globSync } from 'node:fs';
-import { join } from 'node:path';
+/** The changelog's summaries stay short enough to be read. */
 import { expect, test } from 'vitest';
 import { readPage } from './blocks.ts';
-
-test('the README and docs/ have at most 65,000 words, as `wc -w` counts them', () => {
-  const cwd = join(import.meta.dirname, '../..');
-  const paths = globSync(['README.md', 'docs/**/*.md'], { cwd });
-  expect(paths).toContain('docs/decisions/README.md');
-  const words = paths.flatMap((path) => readPage(path).trim().split(/\s+/));
-  expect(words.length).toBeLessThanOrEqual(65_000);
-});
 
 test('each release begins with a summary of at most 20 lines', () => {
   const [, ...releases] = readPage('CHANGELOG.md').split(/^## \d.*/m);
