@@ -12,7 +12,7 @@ import { watchCertificate } from '../../../../src/node/access/served-certificate
 import { checkTlsTexts, loadTls, readTlsTexts } from '../../../../src/node/access/tls-files.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';
 import { createCa } from '../../../certificates.ts';
-import { createTestAgent } from '../../http/test-agent.ts';
+import { createTestAgent, token } from '../../http/test-agent.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'bellwether-tls-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -101,7 +101,8 @@ test('a server takes a new certificate, keeps it when the next is bad, and close
     const socket = connect({ ...trust, host: '127.0.0.1', port });
     await once(socket, 'secureConnect');
     const { subject } = socket.getPeerCertificate();
-    socket.end(`GET /status HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
+    const headers = `Host: ${host}\r\nAuthorization: Bearer ${token}\r\nConnection: close`;
+    socket.end(`GET /status HTTP/1.1\r\n${headers}\r\n\r\n`);
     return `${subject.CN} ${(await socket.toArray()).join('').split(' ')[1]}`;
   }
   expect([await ask('b.test'), await ask('c.test')]).toEqual(['one 200', 'one 403']);
