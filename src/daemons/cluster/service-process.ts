@@ -9,7 +9,7 @@ import { bootId, pidExists } from '../../system/process-identity.ts';
 import type { DaemonView } from '../api.ts';
 import { identityOf, isAlive, ownerOf, type ProcessId } from '../proc.ts';
 
-/** A search reads the open files of every process, so one that found nothing is not repeated soon. */
+/** A search reads the open files of every process, so a vain one is not repeated soon. */
 const searchApartMs: Ms = 15_000;
 
 export const isServiceCommand = ([program = '', ...args]: readonly string[]): boolean =>
