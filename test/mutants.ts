@@ -44,7 +44,6 @@ export const targets: readonly Target[] = [
     file: 'src/replication/federation/missing-pins.ts',
     tests: [sharedPinset],
     reasons: {
-      'without if (asked.length === 0) return gone;': 'It only saves an empty request.',
       'without if (missing.length === 0) return { forgotten: [], waiting: 0 };':
         'It only saves a look at the process.',
     },
