@@ -69,8 +69,8 @@ const waiting = [
   'mesh/mesh',
   'mesh/pnet/protector',
   'node/access/tls',
-  'replication/federation/federation',
-  'replication/federation/mirror',
+  'fleet/federation/federation',
+  'fleet/federation/mirror',
 ].map((name) => join('test/unit', `${name}.integration.test.ts`));
 const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 

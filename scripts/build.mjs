@@ -174,7 +174,7 @@ const options = {
     [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
     [`index-process-${id}`]: 'src/search/local/index-process.ts',
     [`opensearch-process-${id}`]: 'src/search/opensearch/opensearch-process.ts',
-    [`snapshot-process-${id}`]: 'src/filecoin/snapshot-process.ts',
+    [`snapshot-process-${id}`]: 'src/fleet/filecoin/snapshot-process.ts',
     [`history-process-${id}`]: 'src/monitoring/history/history-process.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },

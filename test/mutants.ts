@@ -14,7 +14,7 @@ interface Target {
 const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
 const leases = 'test/unit/replication/holder/leases.test.ts';
-const sharedPinset = 'test/unit/replication/federation/shared-pinset.test.ts';
+const sharedPinset = 'test/unit/fleet/federation/shared-pinset.test.ts';
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
@@ -41,7 +41,7 @@ export const targets: readonly Target[] = [
   },
   { file: 'src/replication/adoption/removal-rules.ts', tests: [sharedPinset] },
   {
-    file: 'src/replication/federation/missing-pins.ts',
+    file: 'src/fleet/federation/missing-pins.ts',
     tests: [sharedPinset],
     reasons: {
       'without if (missing.length === 0) return { forgotten: [], waiting: 0 };':

@@ -32,7 +32,7 @@ const pureLayers: Record<string, readonly string[]> = {
     'replication/plan',
     'search/plan',
   ],
-  'filecoin/rules': ['base', 'wire'],
+  'fleet/filecoin/rules': ['base', 'wire'],
   'monitoring/rules': ['base', 'wire', 'wording'],
 };
 const pure = Object.keys(pureLayers);
@@ -47,7 +47,16 @@ const belowNode = [
   'mesh',
   'content',
 ];
-const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
+const features = [
+  'daemons',
+  'node',
+  'health',
+  'replication',
+  'operations',
+  'fleet',
+  'search',
+  'monitoring',
+];
 const contentFeatures = ['pins', 'publish', 'names', 's3', 'backup'];
 const belowPins = ['base', 'wire', 'system', 'catalog', 'content', 'node'];
 const belowApis = [
@@ -76,20 +85,29 @@ const layers: Record<string, readonly string[]> = {
   health: [...belowNode, 'daemons', 'node'],
   replication: [...belowNode, 'daemons', 'node', 'health'],
   operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
+  fleet: [...belowNode, 'daemons', 'node', 'health', 'replication', 'operations'],
   search: [...belowNode, 'node', 'health'],
   monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
-  filecoin: [...belowNode, 'daemons', 'node', 'health'],
   client: ['base'],
   mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
   status: [...belowNode, ...features],
-  pins: [...belowPins, 'daemons', 'health', 'replication', 'operations', 'search', 'status'],
+  pins: [
+    ...belowPins,
+    'daemons',
+    'health',
+    'replication',
+    'operations',
+    'fleet',
+    'search',
+    'status',
+  ],
   publish: [...belowPins, 'health/rules', 'pins'],
   names: [...belowPins, 'daemons', 'replication', 'search/plan', 'pins', 'publish'],
   s3: [...belowPins, 'pins', 'names'],
   backup: [...belowPins, 'store', 'replication', 'operations', 'pins'],
   's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
   http: [...belowApis, 'mcp', 'client'],
-  agent: [...belowApis, 'store', 'consensus', 'filecoin', 'http', 'client'],
+  agent: [...belowApis, 'store', 'consensus', 'http', 'client'],
   cli: [
     'base',
     'wire',

@@ -9,7 +9,7 @@ import { execa } from 'execa';
 import { CID } from 'multiformats/cid';
 import { identityIn } from '../../src/daemons/cluster/home.ts';
 import { markName } from '../../src/daemons/cluster/rest.ts';
-import { openUserPinFile } from '../../src/replication/federation/user-pin-file.ts';
+import { openUserPinFile } from '../../src/fleet/federation/user-pin-file.ts';
 import { daemonBinary } from '../../test/daemons/binaries.ts';
 import { createDaemonCluster } from '../../test/daemons/daemon-cluster.ts';
 import { until } from '../../test/e2e/cluster.ts';

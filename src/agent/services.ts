@@ -9,7 +9,9 @@ import { AgentError } from '../base/error.ts';
 import type { NodeContent } from '../content/api.ts';
 import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
 import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
-import { type Filecoin, startFilecoin } from '../filecoin/filecoin.ts';
+import { type AskDaemons, startDaemonRelay } from '../fleet/daemon-relay.ts';
+import { createDaemonServices, type DaemonServices } from '../fleet/daemon-services.ts';
+import { type Filecoin, startFilecoin } from '../fleet/filecoin/filecoin.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
@@ -23,11 +25,6 @@ import { setupOf } from '../node/config/setup.ts';
 import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts';
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
-import { type AskDaemons, startDaemonRelay } from '../operations/daemons/daemon-relay.ts';
-import {
-  createDaemonServices,
-  type DaemonServices,
-} from '../operations/daemons/daemon-services.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
 import { createFallback } from '../operations/update/fallback.ts';
 import { createFeatureGate, type FeatureGate } from '../operations/update/feature-gate.ts';

@@ -6,6 +6,8 @@
 import type { BackupOperations } from '../backup/feature.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { ContentReads } from '../content/api.ts';
+import type { AskDaemons } from '../fleet/daemon-relay.ts';
+import type { DaemonServices } from '../fleet/daemon-services.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -15,8 +17,6 @@ import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
-import type { AskDaemons } from '../operations/daemons/daemon-relay.ts';
-import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
 import type { CatalogReader, PinDeps } from '../pins/api.ts';

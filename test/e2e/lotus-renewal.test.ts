@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { followingMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
-import { chainOf, serveExports } from '../unit/filecoin/snapshots.ts';
+import { chainOf, serveExports } from '../unit/fleet/filecoin/snapshots.ts';
 import { createDaemonCluster } from './daemon-cluster.ts';
 import { nodeBinary } from './program.ts';
 

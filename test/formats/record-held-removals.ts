@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../src/base/assert.ts';
-import { cidOf, createSharedFleet } from '../unit/replication/federation/shared-fleet.ts';
+import { cidOf, createSharedFleet } from '../unit/fleet/federation/shared-fleet.ts';
 
 const target = present(process.argv[2], 'the folder of the recording');
 mkdirSync(target); // a recording is never replaced

@@ -9,7 +9,7 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { serve } from '../../http-server.ts';
-import { blockOf, sectionOf, serveExports } from '../../unit/filecoin/snapshots.ts';
+import { blockOf, sectionOf, serveExports } from '../../unit/fleet/filecoin/snapshots.ts';
 import { exportSnapshot } from '../chain/chain.ts';
 import { createFleet, managing, withinEpochs } from './fleet.ts';
 

@@ -29,7 +29,7 @@ const raw =
 const fuzzed: Readonly<Record<string, string>> = {
   'node/membership/address-book.ts': 'readAddressBook',
   'node/config/config.ts': 'loadConfig',
-  'replication/federation/federation.ts': 'readLaunchNote',
+  'fleet/federation/federation.ts': 'readLaunchNote',
   'node/replica/snapshot-transfer.ts': 'decodeSnapshotHeader',
   'system/stored-file.ts': 'readNodeFile',
   'node/trust/identity-clash.ts': 'readClashMark',
@@ -96,7 +96,7 @@ const own: Readonly<Record<string, string>> = {
   'monitoring/history/journal.ts': 'lines that this node wrote; a damaged one is skipped',
   'catalog/query-pins.ts': 'rows of this catalog',
   'catalog/query-placements.ts': 'rows of this catalog',
-  'replication/federation/service-pinset.ts': 'rows that this process has written',
+  'fleet/federation/service-pinset.ts': 'rows that this process has written',
   'catalog/query-records.ts': 'rows of this catalog',
   'catalog/tables.ts': 'rows of this catalog',
   'search/local/derive.ts': 'rows of this catalog',

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
-import { chainOf } from '../../filecoin/snapshots.ts';
+import { chainOf } from '../../fleet/filecoin/snapshots.ts';
 
 export const rpcToken = 'eyJhbGciOiJIUzI1NiJ9.eyJBbGxvdyI6WyJyZWFkIl19.sig';
 

@@ -1,0 +1,115 @@
+/**
+ * The part of a shared round (shared-pinset.ts) for the pins that ipfs-cluster had and now lacks.
+ * It gathers the facts for adoption/removal-rules.ts, and then removes a pin, holds its removal for
+ * the operator, or returns it to be pinned there again.
+ */
+import { present } from '../../base/assert.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import type { SharedPin } from '../../catalog/cluster-pins.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
+import {
+  type Fate,
+  fateOf,
+  followsRemoval,
+  heldRemoval,
+  sharedPinRemoval,
+  spellingsOf,
+} from '../../replication/adoption/removal-rules.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import type { Sightings } from './sightings.ts';
+
+/** A round's removals share one log entry, so the unpin guard accepts all or none. */
+const askedMax = 400;
+const heldMax = 100_000;
+
+export interface MissingPinsDeps {
+  readonly sightings: Pick<Sightings, 'confirm'>;
+  /** The operator runs this node's service. */
+  readonly isExternal: boolean;
+  readonly wallMs: () => Ms;
+  /** The CIDs that the other peers lack too. None if too few of them answer. */
+  readonly goneElsewhere: (cids: readonly string[]) => Promise<ReadonlySet<string>>;
+  readonly onRemoved: (pin: PinRecord) => void;
+}
+
+export interface MissingRound {
+  /** The number of our pins. */
+  readonly total: number;
+  /** How many pins that it once had ipfs-cluster may lack, also outside of this round. */
+  readonly absent: number;
+  /** Asks the service for the pin's entries, because its list may be old or short. */
+  readonly isAbsent: (known: SharedPin) => Promise<boolean>;
+  /** Returns whether all groups were committed. */
+  readonly commit: (groups: readonly (readonly SimpleCommand[])[]) => Promise<boolean>;
+}
+
+export function createMissingPins(deps: MissingPinsDeps) {
+  const held = new Set<CidText>();
+
+  async function goneEverywhere(round: MissingRound, missing: readonly SharedPin[]) {
+    const asked = missing
+      .filter((known) => known.row?.held === undefined && followsRemoval(known, deps.wallMs()))
+      .slice(0, askedMax);
+    const gone = new Set<SharedPin>();
+    if (asked.length === 0) return gone;
+    const elsewhere = await deps.goneElsewhere(asked.flatMap(spellingsOf));
+    for (const known of asked)
+      if (spellingsOf(known).every((cid) => elsewhere.has(cid)) && (await round.isAbsent(known)))
+        gone.add(known);
+    return gone;
+  }
+
+  /** Returns false if the guard on many removals has refused them. */
+  async function remove(round: MissingRound, unpinned: readonly SharedPin[]): Promise<boolean> {
+    try {
+      const removals = unpinned.map((known) => sharedPinRemoval(known, round.total));
+      if (await round.commit(removals))
+        for (const { pin } of unpinned) deps.onRemoved(present(pin, 'the removed pin'));
+      return true;
+    } catch (thrown) {
+      if (asAgentError(thrown).code !== 'needs-confirmation') throw thrown;
+      return false;
+    }
+  }
+
+  /** Returns the pins to pin there again, and the number of those that wait for other peers. */
+  async function settle(round: MissingRound, missing: readonly SharedPin[]) {
+    if (missing.length === 0) return { forgotten: [], waiting: 0 };
+    const gone = await goneEverywhere(round, missing);
+    const wasListed = await deps.sightings.confirm();
+    const byFate = Map.groupBy(missing, (known): Fate => {
+      const { writtenAtMs } = present(known.row, 'the row of a missing pin');
+      const absence = {
+        isEverywhere: gone.has(known),
+        wasListed: spellingsOf(known).some((cid) => wasListed(cid, writtenAtMs)),
+        isExternal: deps.isExternal,
+      };
+      return fateOf(known, absence, deps.wallMs());
+    });
+    const unpinned = byFate.get('remove') ?? [];
+    const forgotten = byFate.get('pin-again') ?? [];
+    const kept = byFate.get('hold') ?? [];
+    const counted = held.size + kept.length + unpinned.length;
+    const isMany =
+      Math.max(counted, round.absent - forgotten.length) > removalsAllowed(round.total);
+    const refused = isMany || !(await remove(round, unpinned)) ? unpinned : [];
+    const unmarked = kept.filter(({ row }) => row?.held === undefined);
+    await round.commit([
+      ...refused.map((known) => heldRemoval(known, 'unpinned')),
+      ...unmarked.map((known) => heldRemoval(known, 'missing')),
+    ]);
+    for (const { cid } of [...refused, ...kept]) if (held.size < heldMax) held.add(cid);
+    return { forgotten, waiting: byFate.get('wait')?.length ?? 0 };
+  }
+
+  return {
+    settle,
+    /** The number of held removals, as far as the scan has seen them. */
+    held: (): number => held.size,
+    /** The pin is being compared again, and counts only if it is then still held. */
+    uncount: (cid: CidText): void => void held.delete(cid),
+    forget: (): void => held.clear(),
+  };
+}

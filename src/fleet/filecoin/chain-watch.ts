@@ -1,0 +1,120 @@
+/** Keeps this node's chain report current, connects its Lotus, and heals it when it is stuck. */
+import type { Ms } from '../../base/brand.ts';
+import type { Daemon, DaemonView } from '../../daemons/api.ts';
+import { withClient } from '../../daemons/daemon-client.ts';
+import { createLotusRpc, type LotusRpc } from '../../daemons/lotus/lotus-rpc.ts';
+import { isRenewing } from '../../daemons/readiness.ts';
+import type { ChainReport } from '../../wire/chain-report.ts';
+import { readGenesis, readMarks } from './chain-reader.ts';
+import { changeLinks, readAddresses } from './peering.ts';
+import { createChainJudge } from './rules/chain-judge.ts';
+import { createLinkPlanner } from './rules/links.ts';
+
+export interface ChainWatchDeps {
+  readonly daemon: Daemon;
+  /** The reports of the other members whose nodes answer. */
+  readonly others: () => readonly ChainReport[];
+  readonly hasContentHost: () => boolean;
+  readonly signal: AbortSignal;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface ChainWatch {
+  look(): Promise<void>;
+  /** null unless the node runs and has told its head. */
+  report(): ChainReport | null;
+  /** The last one that the node has told, also while it is down. */
+  genesis(): string | null;
+}
+
+interface Reading extends Pick<ChainReport, 'genesis' | 'height' | 'marks' | 'addresses'> {
+  readonly pid: number | null;
+  readonly atMs: Ms;
+}
+
+export const epochMsOf = ({ finding }: DaemonView): Ms =>
+  1000 * Number(finding?.facts.block_delay_s ?? 30);
+
+const isLotus = ({ finding }: DaemonView): boolean => finding?.facts.node_type === 'lotus';
+const isOwnLotus = (view: DaemonView): boolean => view.mode === 'managed' && isLotus(view);
+
+export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
+  const { daemon, signal } = deps;
+  const judge = createChainJudge();
+  const planLinks = createLinkPlanner();
+  let reading: Reading | null = null;
+  let report: ChainReport | null = null;
+  let alsoAt: number | null = null;
+  let nowEpochs = 0;
+  let lookedMs = performance.now();
+  let answeredEpochs = 0;
+
+  async function withRpc(work: (rpc: LotusRpc) => Promise<void>): Promise<void> {
+    const endpoint = daemon.endpoint();
+    if (endpoint) await withClient(endpoint, (client) => work(createLotusRpc(client, signal)));
+  }
+
+  async function read(view: DaemonView): Promise<void> {
+    const height = Number(view.finding?.facts.chain_height);
+    const isSame = reading?.pid === view.pid && reading.height === height;
+    if (isSame && lookedMs - (reading?.atMs ?? 0) < 2 * epochMsOf(view)) return;
+    await withRpc(async (rpc) => {
+      const genesis = (await readGenesis(rpc)) ?? reading?.genesis ?? null;
+      const addresses = isOwnLotus(view) ? await readAddresses(rpc) : [];
+      const read = await readMarks(rpc, alsoAt);
+      // A node on a fork must not pass for synced because one call was slow.
+      const marks = read.length === 0 && reading?.pid === view.pid ? reading.marks : read;
+      reading = { genesis, height, marks, addresses, pid: view.pid, atMs: lookedMs };
+    });
+  }
+
+  /** A dial may take seconds, and the next look must not wait for it. */
+  function connect({ pid, finding }: DaemonView, own: ChainReport, anew: boolean): void {
+    const members = deps.others().filter(({ genesis }) => genesis === own.genesis);
+    const hasPeers = finding?.facts.peers_count !== 0;
+    const plan = planLinks({ nowMs: lookedMs, pid, hasPeers, own, members, anew });
+    if (plan.leave.length + plan.dial.length === 0) return;
+    withRpc((rpc) => changeLinks(rpc, plan)).catch((thrown: unknown) =>
+      deps.onFailure("Lotus was not connected to the members' nodes", thrown),
+    );
+  }
+
+  async function look(): Promise<void> {
+    const view = daemon.view();
+    const { pid, finding, held } = view;
+    nowEpochs += (performance.now() - lookedMs) / epochMsOf(view);
+    lookedMs = performance.now();
+    const answers = view.checkError === null;
+    const lag = finding?.facts.epochs_behind;
+    const hasHead = view.state === 'running' && finding !== null && typeof lag === 'number';
+    if (hasHead && answers) await read(view);
+    if (!hasHead || reading?.pid !== pid) {
+      report = null;
+      return;
+    }
+    if (answers) answeredEpochs = nowEpochs;
+    const { genesis, height, marks, addresses } = reading;
+    const epochsBehind = Math.floor(lag + nowEpochs - answeredEpochs);
+    const chain = { genesis, height, marks, epochsBehind };
+    const { state, isMoving, remedy, watchedHeight } = judge({
+      nowEpochs,
+      pid,
+      answers,
+      chain,
+      download: finding.facts.phase === 'downloading' ? finding.progress : null,
+      others: deps.others(),
+      mayHeal: isOwnLotus(view) && held === null && !isRenewing(view),
+    });
+    alsoAt = watchedHeight;
+    const network = String(finding.facts.network).slice(0, 64);
+    const canExport = isLotus(view) && deps.hasContentHost();
+    report = { ...chain, network, state, isMoving, addresses, canExport };
+    if (answers && isOwnLotus(view)) connect(view, report, remedy === 'reconnect');
+    // An operator may have stopped it during the reading.
+    if (remedy !== 'restart' || daemon.view().state !== 'running') return;
+    const reason = `it is stuck at height ${height}`;
+    await daemon.ask('restart', { force: false, timeoutMs: 1, reason });
+  }
+
+  return { look, report: () => report, genesis: () => reading?.genesis ?? null };
+}

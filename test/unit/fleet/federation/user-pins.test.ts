@@ -1,0 +1,233 @@
+/** Users' kubo pins survive ipfs-cluster, on a model of kubo, the local peer and the catalog. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { KuboPin } from '../../../../src/daemons/kubo/kubo-pins.ts';
+import { openUserPinFile } from '../../../../src/fleet/federation/user-pin-file.ts';
+import { createUserPins, type PinSources } from '../../../../src/fleet/federation/user-pins.ts';
+
+let folder: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'bellwether-user-pins-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const plain: KuboPin = { name: '', direct: false };
+
+function open() {
+  const kubo = new Map<string, KuboPin>();
+  const shields = new Set<string>();
+  const failures: string[] = [];
+  const now = { state: 'unpinned', live: false, removals: 0, ms: 0, pinnedMs: 0, hasBlocks: true };
+  const from: PinSources = {
+    kubo: {
+      list: async () => new Map(kubo),
+      find: async (cid) => kubo.get(cid) ?? null,
+      add: async (cid, { name, direct }) => {
+        if (!now.hasBlocks) throw new Error('block was not found locally');
+        kubo.set(cid, { name, direct });
+      },
+      shield: async (cid) => void shields.add(cid),
+      unshield: async (cid) => void shields.delete(cid),
+    },
+    stateOf: async () => now.state,
+    catalog: {
+      all: async () => new Set(now.live ? ['x'] : []),
+      ageMs: async () => (now.live ? now.ms - now.pinnedMs : null),
+      tombstone: async () => (now.live || now.removals === 0 ? null : `removal ${now.removals}`),
+    },
+  };
+  const agent = () =>
+    createUserPins({
+      file: openUserPinFile(folder),
+      nowMs: () => now.ms,
+      onRestored: () => undefined,
+      onFailure: (text) => failures.push(text),
+    });
+  /** Does to the CID `x` what ipfs-cluster does. */
+  const cluster = (state: 'pinned' | 'remote' | 'unpinned'): void => {
+    Object.assign(now, { state, live: state !== 'unpinned' });
+    if (state === 'unpinned') now.removals += 1;
+    if (state !== 'pinned') kubo.delete('x');
+    else if (kubo.get('x')?.direct !== false) kubo.set('x', plain);
+  };
+  return { kubo, shields, failures, now, from, agent, cluster };
+}
+
+test.each([plain, { name: 'mine', direct: false }, { name: '', direct: true }])(
+  'the pin %j survives allocation here, elsewhere and removal, across restarts of the agent',
+  async (pin) => {
+    const { kubo, shields, from, agent, cluster } = open();
+    kubo.set('x', pin);
+    for (const state of ['pinned', 'remote', 'unpinned'] as const) {
+      await agent().beforeChange(from, 'x');
+      expect(shields).toContain('x');
+      cluster(state);
+      await agent().reconcile(from);
+      expect(kubo.has('x')).toBe(true);
+    }
+    expect([kubo.get('x'), shields.size]).toEqual([pin, 0]);
+  },
+);
+
+test.each(['remote', 'unpinned'] as const)("ipfs-cluster's own pin goes when %s", async (state) => {
+  const { kubo, shields, from, agent, cluster } = open();
+  const pins = agent();
+  await pins.beforeChange(from, 'x');
+  cluster('pinned');
+  await pins.reconcile(from);
+  await agent().beforeStart(from, true);
+  await agent().beforeChange(from, 'x');
+  cluster(state);
+  await agent().reconcile(from);
+  expect([kubo.size, shields.size]).toEqual([0, 0]);
+});
+
+test('a pin that ipfs-cluster made just before its restart is still its own', async () => {
+  const { kubo, from, agent, cluster } = open();
+  const pins = agent();
+  await pins.reconcile(from);
+  await pins.beforeChange(from, 'x');
+  cluster('pinned');
+  await pins.beforeStart(from, true);
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.size).toBe(0);
+});
+
+test.each([
+  ['remote', plain],
+  ['pinned', { name: 'mine', direct: false }],
+] as const)('a pin made while the CID is %s survives the removal', async (state, pin) => {
+  const { kubo, from, agent, cluster } = open();
+  const pins = agent();
+  cluster(state);
+  await pins.reconcile(from);
+  kubo.set('x', pin);
+  await pins.reconcile(from);
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.get('x')).toEqual(pin);
+});
+
+test.each([
+  ['a first start keeps', false, true],
+  ['an upgrade does not keep', true, false],
+])("%s an unnamed pin of the catalog's CID", async (_, ranBefore, isKept) => {
+  const { kubo, now, from, agent, cluster } = open();
+  kubo.set('x', plain);
+  now.live = true;
+  await agent().beforeStart(from, ranBefore);
+  cluster('unpinned');
+  await agent().reconcile(from);
+  expect(kubo.has('x')).toBe(isKept);
+});
+
+test('a pin made while the peer was down survives, even if the catalog catches up late', async () => {
+  const { kubo, now, from, agent } = open();
+  const pins = agent();
+  await pins.reconcile(from);
+  kubo.set('x', plain);
+  await pins.beforeStart(from, true);
+  kubo.delete('x');
+  await pins.reconcile(from);
+  now.removals = 1;
+  await pins.reconcile(from);
+  expect(kubo.get('x')).toEqual(plain);
+});
+
+test.each([false, true])(
+  'users can remove their pins; mirrored before: %s',
+  async (wasMirrored) => {
+    const { kubo, now, from, agent, cluster } = open();
+    const pins = agent();
+    kubo.set('x', plain);
+    await pins.reconcile(from);
+    if (wasMirrored) cluster('unpinned');
+    await pins.reconcile(from);
+    now.ms = 60_000;
+    expect(kubo.delete('x')).toBe(true);
+    await pins.reconcile(from);
+    cluster('remote');
+    await pins.reconcile(from);
+    expect(kubo.size).toBe(0);
+  },
+);
+
+test.each([plain, { name: 'renamed', direct: false }])(
+  'the pin %j survives on a peer that hears of a CID only after its removal',
+  async (pin) => {
+    const { kubo, now, from, agent } = open();
+    const pins = agent();
+    Object.assign(now, { ms: 60_000, removals: 1 });
+    kubo.set('x', plain);
+    await pins.beforeChange(from, 'x');
+    kubo.set('x', pin);
+    await pins.reconcile(from);
+    kubo.delete('x');
+    await pins.reconcile(from);
+    expect(kubo.get('x')).toEqual(pin);
+  },
+);
+
+test.each(['beforeChange', 'beforeStart', 'afterSilence'] as const)(
+  "a user's pin survives an unpin that a killed peer repeats, after %s",
+  async (warning) => {
+    const { kubo, shields, now, from, agent, cluster } = open();
+    const pins = agent();
+    kubo.set('x', plain);
+    await pins.beforeChange(from, 'x');
+    cluster('unpinned');
+    await pins.reconcile(from);
+    expect([kubo.get('x'), shields.size]).toEqual([plain, 0]);
+
+    now.state = warning === 'beforeChange' ? 'pinned' : 'unpinned';
+    if (warning === 'beforeChange') await pins.beforeChange(from, 'x');
+    else await pins[warning](from, true);
+    await pins.reconcile(from);
+    expect(shields).toContain('x');
+    Object.assign(now, { state: 'unpinned', ms: 600_000 });
+    kubo.delete('x');
+    await pins.reconcile(from);
+    expect([kubo.get('x'), shields.size]).toEqual([plain, 0]);
+  },
+);
+
+test.each([
+  ['that a killed peer has forgotten goes with the removal', 0, false],
+  ["that a user made just after ipfs-cluster's removal stays", 2000, true],
+])('a kubo pin %s', async (_, pinnedMs, isKept) => {
+  const { kubo, now, from, agent, cluster } = open();
+  const pins = agent();
+  cluster('pinned');
+  await pins.reconcile(from);
+  now.ms = 1000;
+  await pins.beforeStart(from, true);
+  Object.assign(now, { state: 'unpinned', ms: 3000, pinnedMs });
+  await pins.beforeChange(from, 'x');
+  cluster('pinned');
+  await pins.beforeChange(from, 'x');
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(isKept);
+});
+
+test('a failed restore is reported once and tried again', async () => {
+  const { kubo, now, failures, from, agent, cluster } = open();
+  const pins = agent();
+  kubo.set('x', plain);
+  await pins.beforeChange(from, 'x');
+  cluster('unpinned');
+  for (const hasBlocks of [false, false, true]) {
+    now.hasBlocks = hasBlocks;
+    await pins.reconcile(from);
+  }
+  expect([kubo.has('x'), failures]).toEqual([true, [expect.stringContaining('pin of x')]]);
+});
+
+test('a damaged file is named, and never taken for an empty one', () => {
+  mkdirSync(join(folder, 'daemons'));
+  writeFileSync(join(folder, 'daemons', 'kubo-pins.json'), '{"users":');
+  expect(() => openUserPinFile(folder)).toThrow('kubo-pins.json is not JSON');
+});
