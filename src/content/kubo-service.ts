@@ -6,6 +6,7 @@
 
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { restAfterListing } from '../daemons/listing-pace.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { PinStatus } from './api.ts';
 import { cidText, parseCid } from './formats/cid-text.ts';
@@ -20,6 +21,8 @@ import { auditMsDefault, type KuboLink, type KuboOptions } from './stores/kubo/k
 /** The pause after an audit is at least this multiple of its duration. */
 const pauseFactor = 20;
 const roundMs: Ms = 2000;
+/** How long a service that has started may replay old changes, which can remove pins in kubo. */
+const replayMs: Ms = 60_000;
 /** Collections are this many audits apart, so that each covers many removals. */
 const auditsPerSweep = 6;
 
@@ -41,6 +44,8 @@ export function withKubo(
   let changedMs = Date.now();
   let changes = 0;
   let auditAtMs = 0;
+  /** Until then, audits don't rest for the number of pins. */
+  let alertUntilMs = 0;
   const sweepsApartMs = auditsPerSweep * auditMs;
 
   function shown(status: PinStatus): PinStatus {
@@ -92,8 +97,10 @@ export function withKubo(
       const begunMs = performance.now();
       if (begunMs < auditAtMs) return;
       auditAtMs = begunMs + auditMs;
-      await storage.audit(onStray);
-      auditAtMs = Math.max(auditAtMs, begunMs + pauseFactor * (performance.now() - begunMs));
+      const { listed, isClean } = await storage.audit(onStray);
+      const pauseMs = pauseFactor * (performance.now() - begunMs);
+      const restMs = isClean && begunMs >= alertUntilMs ? restAfterListing(listed) : 0;
+      auditAtMs = Math.max(auditAtMs, begunMs + Math.max(pauseMs, restMs));
     },
     onFailure,
   });
@@ -106,14 +113,18 @@ export function withKubo(
   sweeps.start();
 
   function setKubo(link: KuboLink): void {
-    const wasUp = kubo.link().state === 'up';
+    const before = kubo.link();
+    const wasUp = before.state === 'up';
     service.setKubo(link);
+    if (link.state === 'up' && (!wasUp || link.servicePid !== before.servicePid)) {
+      alertUntilMs = performance.now() + replayMs;
+      auditAtMs = 0;
+    }
     if (wasUp === (link.state === 'up')) return;
     changedMs = Date.now();
     reportAll().catch(deps.onFailure);
     storage.writes.reset();
     if (wasUp) return;
-    auditAtMs = 0;
     rounds.trigger();
     runner.hurry();
   }

@@ -23,6 +23,7 @@ export const kuboStarting: KuboLink = { state: 'starting', why: 'kubo is startin
 
 export interface KuboWatchDeps {
   readonly daemon: Pick<Daemon, 'view' | 'endpoint'>;
+  readonly servicePid?: () => number | null;
   /** null if this node stores nothing in kubo. */
   readonly claim: Claim | null;
   readonly onChange: (link: KuboLink) => void;
@@ -91,7 +92,9 @@ export function createKuboWatch(deps: KuboWatchDeps) {
     if (why !== null) return { state: 'down', why };
     const { peer_count: peers, agents_repo: ownsRepo } = finding?.facts ?? {};
     const repo = { ownsRepo: ownsRepo === true, ...(folder !== null && { folder }) };
-    return { state: 'up', endpoint, hasPeers: Number(peers) > 0, ...repo };
+    const servicePid = deps.servicePid?.() ?? null;
+    const service = servicePid === null ? {} : { servicePid };
+    return { state: 'up', endpoint, hasPeers: Number(peers) > 0, ...repo, ...service };
   }
 
   const rounds = createReconcileLoop({

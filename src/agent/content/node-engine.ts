@@ -165,6 +165,7 @@ export function createNodeEngine(
   };
   const watch = createKuboWatch({
     daemon: deps.daemons.one('ipfs'),
+    servicePid: () => deps.daemons.one('ipfs_cluster_service').view().pid,
     claim: name === 'embedded' ? null : claim,
     onChange: (link) => {
       thread.setKubo(link);

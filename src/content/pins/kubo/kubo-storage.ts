@@ -36,7 +36,7 @@ import { createBlockRepair } from './block-repair.ts';
 import { keepStored } from './keep-stored.ts';
 import { createKuboDamage, type KuboReports } from './kubo-damage.ts';
 import { createKuboPull } from './kubo-pull.ts';
-import { auditPins } from './pin-audit.ts';
+import { type Audit, auditPins } from './pin-audit.ts';
 import { wantedKeys } from './wanted-keys.ts';
 
 const endedMax = 1024;
@@ -89,7 +89,7 @@ export function openKuboStorage(
     kubo.link().state === 'up' && space.isMeasured()
       ? Math.min(inner.store.bytesFree(), space.belowLimit())
       : 0;
-  const audit = (onStray: (cid: CidText) => Promise<void>): Promise<void> =>
+  const audit = (onStray: (cid: CidText) => Promise<void>): Promise<Audit> =>
     auditPins({ kubo, keeper, table, pinName, onVanished: damage.onVanished, onStray });
   const holds = createKuboHolds({ kubo, pinName, queries, settle, onFailure });
   const sweeper = createKuboSweeper({

@@ -26,12 +26,22 @@ export interface AuditDeps {
   readonly onStray: (cid: CidText) => Promise<void>;
 }
 
-export async function auditPins(deps: AuditDeps): Promise<void> {
+export interface Audit {
+  /** The number of pins in kubo. */
+  readonly listed: number;
+  /** No pin had vanished, and none was missing from the table. */
+  readonly isClean: boolean;
+}
+
+export async function auditPins(deps: AuditDeps): Promise<Audit> {
   const { keeper, table } = deps;
   const kept = new Set<number>();
   const strays: CidText[] = [];
   const untidy: CID[] = [];
+  let listed = 0;
+  let vanished = 0;
   await deps.kubo.eachPin((text, name) => {
+    listed += 1;
     const pinned = CID.parse(text);
     if (!keeper.counts(pinned, name)) return;
     const cid = cidText(rootOfKuboPin(pinned));
@@ -45,10 +55,13 @@ export async function auditPins(deps: AuditDeps): Promise<void> {
     for (const { cid } of page) {
       const row = table.find(cid);
       if (row?.state !== 'pinned' || kept.has(row.id)) continue;
-      if (!(await keeper.isKept(parseCid(cid, 'cid')))) deps.onVanished(cid);
+      if (await keeper.isKept(parseCid(cid, 'cid'))) continue;
+      vanished += 1;
+      deps.onVanished(cid);
     }
     await new Promise(setImmediate);
   }
   for (const cid of strays) if (wantedCid(cid) !== null) await deps.onStray(cid);
   for (const pinned of untidy) await keeper.tidy?.(pinned);
+  return { listed, isClean: vanished + strays.length === 0 };
 }

@@ -13,6 +13,8 @@ export type KuboLink =
       readonly ownsRepo: boolean;
       /** Kubo's repo, if the agent manages it. */
       readonly folder?: string;
+      /** The process of a managed ipfs-cluster-service, which may remove pins after its start. */
+      readonly servicePid?: number;
     }
   /** `restarting`: as planned, so the work that is under way waits for it. */
   | { readonly state: 'starting' | 'restarting' | 'down'; readonly why: string };

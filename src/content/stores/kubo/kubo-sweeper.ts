@@ -47,7 +47,7 @@ export interface SweeperDeps {
   /** The blocks in kubo that unfinished pins need. */
   readonly wantedKeys: (signal: AbortSignal) => KeyPages;
   /** Requeues the copies whose pins have vanished. */
-  readonly audit: () => Promise<void>;
+  readonly audit: () => Promise<unknown>;
   /** Reports that a collection has become long, and then its end. */
   readonly onLong: (isRunning: boolean) => void;
   /** The node is quiet after this long without a write. */
