@@ -14,24 +14,30 @@ import {
   addPin,
   findKuboPin,
   listKuboPins,
+  removePin,
   shield,
   unshield,
 } from '../../daemons/kubo/kubo-pins.ts';
+import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
+import { everywhere } from '../../replication/adoption/their-pins.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import { wantedOf } from './mirrored-pin.ts';
 import { openUserPinFile } from './user-pin-file.ts';
 import { createUserPins, type PinSources, type UserPins } from './user-pins.ts';
 
 const roundMs: Ms = 3000;
-/** A round lists all of kubo's pins. Each so many add a period, up to `periodsMax`. */
+/** While pins change, a round lists them all. Each so many add a period, up to `periodsMax`. */
 const pinsPerPeriod = 2000;
 const periodsMax = 10;
+/** How long ipfs-cluster may take to carry a change out in kubo. */
+const afterChangeMs: Ms = 45_000;
 const askMsMax: Ms = 10_000;
 const silentMsMax: Ms = 45_000;
 const pageLimit = 500;
@@ -39,7 +45,7 @@ const request = 'pins-changing';
 
 export interface PinGuardDeps {
   readonly dataFolder: string;
-  readonly node: () => Pick<Node, 'self' | 'stores' | 'peers' | 'mesh'> | null;
+  readonly node: () => Pick<Node, 'self' | 'stores' | 'peers' | 'mesh' | 'directory'> | null;
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly nowMs: () => Ms;
@@ -48,7 +54,10 @@ export interface PinGuardDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-function catalogOf({ stores }: Pick<Node, 'stores'>, wallMs: () => Ms): PinSources['catalog'] {
+function catalogOf(
+  { self, stores, directory }: Pick<Node, 'self' | 'stores' | 'directory'>,
+  { wallMs, record }: PinGuardDeps,
+): PinSources['catalog'] {
   const { catalog } = stores;
   return {
     all: async () => {
@@ -61,6 +70,26 @@ function catalogOf({ stores }: Pick<Node, 'stores'>, wallMs: () => Ms): PinSourc
     ageMs: async (cid) => {
       const { value } = await catalog.query('pins.get', { cid });
       return value && wallMs() - value.createdAtMs;
+    },
+    isForThisPeer: async (cid) => {
+      const { value } = await catalog.query('pins.get', { cid });
+      const federation = record();
+      const wanted = value && federation && wantedOf(value, federation, directory.isMember);
+      const own = federation?.peers.find(({ node }) => node === self);
+      return wanted?.max === everywhere || wanted?.peers.includes(own?.peerId ?? '') === true;
+    },
+    removals: async function* (above) {
+      const read = async (after: string | null) =>
+        (await catalog.query('tombstones.list', { above, after, limit: pageLimit })).value;
+      for await (const { tombstones } of pagesOf(read))
+        for (const { cid, removedIndex, removedAtMs } of tombstones)
+          yield { cid, index: removedIndex, agoMs: wallMs() - removedAtMs };
+    },
+    isRemovedHere: async (cid) => {
+      const [shared] = (await catalog.query('clusterPins.get', { cids: [cid] })).value;
+      const { value } = await catalog.query('tombstones.get', { cid });
+      // The leader commits a followed unpin together with the pin's row.
+      return value !== null && value.removedIndex !== shared?.rowVersion;
     },
     tombstone: async (cid) => {
       const { value } = await catalog.query('tombstones.get', { cid });
@@ -76,6 +105,10 @@ export function createPinGuard(deps: PinGuardDeps) {
   let listed = 0;
   /** The operator's own service has not answered since the last comparison. */
   let wasSilent = true;
+  /** Until then a listing is needed only if something shows a change. */
+  let restUntilMs: Ms = 0;
+  let changedIndex = 0;
+  let changedAtMs: Ms = 0;
 
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(askMsMax, "checking users' kubo pins", work, stop);
@@ -99,6 +132,7 @@ export function createPinGuard(deps: PinGuardDeps) {
     },
     // No deadline, because kubo reads the whole DAG.
     add: (cid, pin) => addPin(client, cid, pin, stop),
+    remove: (cid) => ask((signal) => removePin(client, cid, signal)),
     shield: (cid) => ask((signal) => shield(client, cid, signal)),
     unshield: (cid) => ask((signal) => unshield(client, cid, signal)),
   });
@@ -127,6 +161,7 @@ export function createPinGuard(deps: PinGuardDeps) {
       file: openUserPinFile(deps.dataFolder),
       nowMs: deps.nowMs,
       onRestored: (cid) => deps.event('kubo-pin-restored', { cid }),
+      onUnpinned: (cid) => deps.event('cluster-unpin', { cid }),
       onFailure: deps.onFailure,
     });
     const kuboClient = createDaemonClient(kubo);
@@ -139,7 +174,7 @@ export function createPinGuard(deps: PinGuardDeps) {
       await work(pins, {
         kubo: kuboOf(kuboClient),
         stateOf,
-        catalog: catalogOf(node, deps.wallMs),
+        catalog: catalogOf(node, deps),
       });
     } finally {
       await Promise.all([kuboClient.close(), peerClient?.close()]);
@@ -152,13 +187,26 @@ export function createPinGuard(deps: PinGuardDeps) {
     if (peer !== null) await withSources(answering('ipfs'), peer, work);
   }
 
-  const note = (cid: string) => whileRunning((all, from) => all.beforeChange(from, cid));
+  function note(cid: string): Promise<void> {
+    changedAtMs = deps.nowMs();
+    return whileRunning((all, from) => all.beforeChange(from, cid));
+  }
+
+  function isQuiet(): boolean {
+    const index = deps.node()?.stores.catalog.changedIndex() ?? 0;
+    if (index !== changedIndex) changedAtMs = deps.nowMs();
+    changedIndex = index;
+    return !wasSilent && deps.nowMs() >= changedAtMs + afterChangeMs && deps.nowMs() < restUntilMs;
+  }
 
   async function compare(all: UserPins, from: PinSources): Promise<void> {
+    const begunMs = deps.nowMs();
+    if (isQuiet() && (await all.seemsSettled(from))) return;
     if (wasSilent && deps.daemons().one('ipfs_cluster_service').view().mode === 'external')
       await all.afterSilence(from);
     wasSilent = false;
     await all.reconcile(from);
+    restUntilMs = begunMs + restAfterListing(listed);
   }
 
   const rounds = createReconcileLoop({

@@ -13,6 +13,9 @@ const noteSchema = z.object({
 });
 export type PinNote = z.infer<typeof noteSchema>;
 
+/** Writes that nobody waits for are this far apart for each note, as each writes the whole file. */
+const apartMsPerNote = 0.05;
+
 const fileSchema = z.object({
   users: z.array(z.tuple([z.string(), noteSchema])),
   cluster: z.array(z.string()),
@@ -29,6 +32,7 @@ export function openUserPinFile(dataFolder: string) {
   let exists = stored !== null;
   let isDirty = !exists;
   let writing = Promise.resolve();
+  let soonAtMs = 0;
 
   async function write(): Promise<void> {
     if (!isDirty) return;
@@ -41,6 +45,11 @@ export function openUserPinFile(dataFolder: string) {
       isDirty = true;
       throw thrown;
     }
+  }
+
+  function save(): Promise<void> {
+    writing = writing.then(write, write);
+    return writing;
   }
 
   return {
@@ -56,9 +65,12 @@ export function openUserPinFile(dataFolder: string) {
       isDirty = true;
     },
     /** Resolves when all changes so far are on disk. */
-    save: (): Promise<void> => {
-      writing = writing.then(write, write);
-      return writing;
+    save,
+    /** The same, unless that would write a large file too often. */
+    saveSoon: async (): Promise<void> => {
+      if (performance.now() < soonAtMs) return;
+      soonAtMs = performance.now() + Math.floor((users.size + cluster.size) * apartMsPerNote);
+      await save();
     },
   };
 }

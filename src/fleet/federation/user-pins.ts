@@ -7,6 +7,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
+import { createLeftPins, type LeftPinSources } from './left-pins.ts';
 import type { PinNote, UserPinFile } from './user-pin-file.ts';
 
 /** The local catalog and pinset may lag this long after a start, so no note is dropped. */
@@ -14,21 +15,26 @@ const catchUpMs: Ms = 60_000;
 /** A pin that appears within this time after the leader announced it is ipfs-cluster's. */
 const announcedMsMax: Ms = 60_000;
 const announcedMax = 10_000;
+/** So many of the users' pins are looked up between two listings, at a time. */
+const sampledMax = 50;
 
 export interface PinSources {
   readonly kubo: {
     list(): Promise<ReadonlyMap<string, KuboPin>>;
     find(cid: string): Promise<KuboPin | null>;
     add(cid: string, pin: KuboPin): Promise<void>;
+    remove(cid: string): Promise<void>;
     shield(cid: string): Promise<void>;
     unshield(cid: string): Promise<void>;
   };
   /** The state of a CID on this node's ipfs-cluster peer. */
   stateOf(cid: string): Promise<string>;
-  readonly catalog: {
+  readonly catalog: Pick<LeftPinSources, 'removals' | 'isRemovedHere'> & {
     all(): Promise<ReadonlySet<string>>;
     /** How long the catalog has had its pin of this CID; null if it has none. */
     ageMs(cid: string): Promise<Ms | null>;
+    /** Whether the catalog's pin of this CID is for this node's peer. */
+    isForThisPeer(cid: string): Promise<boolean>;
     /** Text that identifies the last removal of this CID, or null. */
     tombstone(cid: string): Promise<string | null>;
   };
@@ -38,6 +44,8 @@ export interface UserPinsDeps {
   readonly file: UserPinFile;
   readonly nowMs: () => Ms;
   readonly onRestored: (cid: string) => void;
+  /** A pin that the peer had left behind was removed. */
+  readonly onUnpinned: (cid: string) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -52,17 +60,55 @@ const isLive = async (from: PinSources, cid: string): Promise<boolean> =>
 
 export type UserPins = ReturnType<typeof createUserPins>;
 
-export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsDeps) {
+export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure }: UserPinsDeps) {
+  const left = createLeftPins(nowMs);
   const announced = new LRUCache<string, Ms>({ max: announcedMax });
   /** When each recently restored pin was restored. */
   const restored = new Map<string, Ms>();
   /** Pins whose failed restore has been reported. */
   const reported = new Set<string>();
   let startedMs = nowMs();
+  let sampledTo = 0;
+  /** Pins that are noted as ipfs-cluster's, and have not been seen yet. */
+  const expected = new Set<string>();
+
+  const isAnnounced = (cid: string): boolean =>
+    nowMs() - (announced.get(cid) ?? Number.NEGATIVE_INFINITY) < announcedMsMax;
+
+  /**
+   * The peer may pin the CID, be killed and forget it before the next comparison. So the note comes
+   * first. It only prevents a leftover, and the leader does not wait for the disk.
+   */
+  async function expectPin(from: PinSources, cid: string): Promise<void> {
+    announced.set(cid, nowMs());
+    if (file.users.has(cid) || !(await from.catalog.isForThisPeer(cid))) return;
+    expected.add(cid);
+    file.set(cid, 'cluster');
+    file
+      .saveSoon()
+      .catch((error: unknown) => onFailure("ipfs-cluster's pins were not noted", error));
+  }
 
   /** Whether kubo's pin is one that the peer made before its start, and has forgotten since. */
-  const isForgotten = async (from: PinSources, cid: string): Promise<boolean> =>
-    file.cluster.has(cid) && ((await from.catalog.ageMs(cid)) ?? 0) > nowMs() - startedMs;
+  async function isForgotten(from: PinSources, cid: string): Promise<boolean> {
+    if (!file.cluster.has(cid)) return false;
+    const ageMs = await from.catalog.ageMs(cid);
+    return ageMs === null ? left.isInherited(cid) : ageMs > nowMs() - startedMs;
+  }
+
+  const removeLeftPins = (from: PinSources): Promise<void> =>
+    left.removeAll({
+      ...from.catalog,
+      stateOf: from.stateOf,
+      isClusters: async (cid) => {
+        const pin = await from.kubo.find(cid);
+        return pin !== null && !isMarked(pin) && file.cluster.has(cid);
+      },
+      unpin: async (cid) => {
+        await from.kubo.remove(cid);
+        onUnpinned(cid);
+      },
+    });
 
   /**
    * A killed peer forgets its latest unpins. It then hears of them again, or the leader repeats
@@ -88,6 +134,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
    */
   async function classify(from: PinSources, cid: string, isChanging = false): Promise<void> {
     const before = await from.stateOf(cid);
+    if (before !== 'unpinned') left.release(cid);
     const pin = await from.kubo.find(cid);
     if (pin === null) return;
     if (!isMarked(pin) && before === 'unpinned' && (await isForgotten(from, cid))) return;
@@ -150,7 +197,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
       await unsettleAll(from);
       const isClusters = (cid: string): boolean =>
         file.cluster.has(cid) ||
-        nowMs() - (announced.get(cid) ?? Number.NEGATIVE_INFINITY) < announcedMsMax ||
+        isAnnounced(cid) ||
         (ranBefore && !file.exists() && mirrored.has(cid));
       for (const [cid, pin] of await from.kubo.list()) {
         if (isMarked(pin) || (!file.users.has(cid) && !isClusters(cid)))
@@ -158,6 +205,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
         else if (!file.users.has(cid)) file.set(cid, 'cluster');
         if (file.users.has(cid) && mirrored.has(cid)) await from.kubo.shield(cid);
       }
+      left.inherit(file.cluster);
       await file.save();
     },
     /** For a peer that the operator runs, which may have restarted while it did not answer. */
@@ -168,11 +216,19 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
     /** Notes a user's pin of a CID that the leader is about to change in ipfs-cluster. */
     beforeChange: async (from: PinSources, cid: string): Promise<void> => {
       if ((await from.kubo.find(cid)) !== null) await classify(from, cid, true);
-      else announced.set(cid, nowMs());
+      else await expectPin(from, cid);
       if (!file.users.has(cid)) return;
       unsettle(cid);
       await from.kubo.shield(cid);
       await file.save();
+    },
+    /** Whether a comparison has nothing to do, as far as a few lookups show. */
+    seemsSettled: async (from: PinSources): Promise<boolean> => {
+      if (restored.size + expected.size > 0 || nowMs() - startedMs < catchUpMs) return false;
+      const sample = [...file.users.keys()].slice(sampledTo, sampledTo + sampledMax);
+      sampledTo = sample.length < sampledMax ? 0 : sampledTo + sampledMax;
+      for (const cid of sample) if ((await from.kubo.find(cid)) === null) return false;
+      return true;
     },
     /** Compares kubo's pins with the notes. */
     reconcile: async (from: PinSources): Promise<void> => {
@@ -180,13 +236,20 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
       for (const [cid, note] of [...file.users])
         if (!pins.has(cid)) await recoverOrReport(from, cid, note);
       for (const [cid, atMs] of [...restored]) await settle(from, cid, atMs);
-      for (const cid of [...file.cluster]) if (!pins.has(cid)) file.set(cid, null);
+      for (const cid of expected) if (!pins.has(cid) && !isAnnounced(cid)) expected.delete(cid);
+      for (const cid of [...file.cluster])
+        if (!pins.has(cid) && !expected.has(cid)) {
+          file.set(cid, null);
+          left.release(cid);
+        }
       for (const [cid, pin] of pins) {
         const note = file.users.get(cid);
         const isKnown = note ? isSame(note, pin) : file.cluster.has(cid) && !isMarked(pin);
-        if (!isKnown) await classify(from, cid);
+        if (!isKnown || expected.has(cid)) await classify(from, cid);
+        expected.delete(cid);
       }
       await file.save();
+      await removeLeftPins(from);
     },
   };
 }

@@ -19,7 +19,17 @@ function open() {
   const kubo = new Map<string, KuboPin>();
   const shields = new Set<string>();
   const failures: string[] = [];
-  const now = { state: 'unpinned', live: false, removals: 0, ms: 0, pinnedMs: 0, hasBlocks: true };
+  const now = {
+    state: 'unpinned',
+    live: false,
+    removals: 0,
+    ms: 0,
+    pinnedMs: 0,
+    hasBlocks: true,
+    isHolder: true,
+    removedMs: 0,
+    isFollowed: false,
+  };
   const from: PinSources = {
     kubo: {
       list: async () => new Map(kubo),
@@ -28,6 +38,7 @@ function open() {
         if (!now.hasBlocks) throw new Error('block was not found locally');
         kubo.set(cid, { name, direct });
       },
+      remove: async (cid) => void kubo.delete(cid),
       shield: async (cid) => void shields.add(cid),
       unshield: async (cid) => void shields.delete(cid),
     },
@@ -35,6 +46,12 @@ function open() {
     catalog: {
       all: async () => new Set(now.live ? ['x'] : []),
       ageMs: async () => (now.live ? now.ms - now.pinnedMs : null),
+      isForThisPeer: async () => now.live && now.isHolder,
+      removals: async function* (above) {
+        const removal = { cid: 'x', index: now.removals, agoMs: now.ms - now.removedMs };
+        if (!now.live && now.removals > above) yield removal;
+      },
+      isRemovedHere: async () => !now.live && !now.isFollowed,
       tombstone: async () => (now.live || now.removals === 0 ? null : `removal ${now.removals}`),
     },
   };
@@ -43,6 +60,7 @@ function open() {
       file: openUserPinFile(folder),
       nowMs: () => now.ms,
       onRestored: () => undefined,
+      onUnpinned: () => undefined,
       onFailure: (text) => failures.push(text),
     });
   /** Does to the CID `x` what ipfs-cluster does. */
@@ -211,6 +229,106 @@ test.each([
   cluster('unpinned');
   await pins.reconcile(from);
   expect(kubo.has('x')).toBe(isKept);
+});
+
+test.each([
+  ['holder', true, false],
+  ['node that is no holder', false, true],
+])(
+  'whether a pin that appears on a %s just before a power cut stays',
+  async (_, isHolder, isKept) => {
+    const { kubo, now, from, agent, cluster } = open();
+    const pins = agent();
+    Object.assign(now, { live: true, isHolder });
+    await pins.beforeChange(from, 'x');
+    await pins.reconcile(from);
+    kubo.set('x', plain);
+
+    now.ms = 600_000;
+    const restarted = agent();
+    await restarted.beforeStart(from, true);
+    await restarted.beforeChange(from, 'x');
+    cluster('pinned');
+    await restarted.beforeChange(from, 'x');
+    cluster('unpinned');
+    await restarted.reconcile(from);
+    expect(kubo.has('x')).toBe(isKept);
+  },
+);
+
+test("a pin that appears while the announced one does not come is a user's", async () => {
+  const { kubo, now, from, agent, cluster } = open();
+  const pins = agent();
+  now.live = true;
+  await pins.beforeChange(from, 'x');
+  kubo.set('x', plain);
+  await pins.reconcile(from);
+  cluster('pinned');
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(true);
+});
+
+test("a user's pin that has gone is found between two listings", async () => {
+  const { kubo, now, from, agent } = open();
+  const pins = agent();
+  for (let n = 0; n < 60; n++) kubo.set(`${n}`, plain);
+  await pins.reconcile(from);
+  now.ms = 600_000;
+  kubo.delete('55');
+  expect([await pins.seemsSettled(from), await pins.seemsSettled(from)]).toEqual([true, false]);
+});
+
+/** The peer has pinned `x`, and starts an hour later without knowing of it. */
+async function afterForgetting() {
+  const opened = open();
+  const { now, from, agent, cluster } = opened;
+  cluster('pinned');
+  await agent().reconcile(from);
+  Object.assign(now, { state: 'unpinned', ms: 3_600_000 });
+  const pins = agent();
+  await pins.beforeStart(from, true);
+  const remove = (afterStartMs: number): void => {
+    const removedMs = 3_600_000 + afterStartMs;
+    Object.assign(now, { live: false, removals: 1, removedMs, ms: Math.max(now.ms, removedMs) });
+  };
+  return { ...opened, pins, remove };
+}
+
+test.each([
+  [-600_001, true],
+  [-600_000, false],
+  [600_000, false],
+  [600_001, true],
+])('whether a forgotten pin stays that is removed %i ms after the start', async (ms, isKept) => {
+  const { kubo, from, pins, remove } = await afterForgetting();
+  await pins.reconcile(from);
+  remove(ms);
+  await pins.beforeChange(from, 'x');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(isKept);
+});
+
+type Forgetting = Awaited<ReturnType<typeof afterForgetting>>;
+
+test.each<[string, (forgetting: Forgetting) => unknown]>([
+  ['has a name', ({ kubo }) => kubo.set('x', { name: 'mine', direct: false })],
+  ['was unpinned in ipfs-cluster', ({ now }) => Object.assign(now, { isFollowed: true })],
+  ['the peer is about to remove', ({ now }) => Object.assign(now, { state: 'pinned' })],
+  [
+    'a user made just after the peer removed its own',
+    async ({ now, from, pins }) => {
+      now.state = 'pinned';
+      await pins.beforeChange(from, 'x');
+      now.state = 'unpinned';
+    },
+  ],
+])('the agent does not take a pin for left behind that %s', async (_, meanwhile) => {
+  const forgetting = await afterForgetting();
+  forgetting.remove(1000);
+  await meanwhile(forgetting);
+  await forgetting.pins.reconcile(forgetting.from);
+  expect(forgetting.kubo.has('x')).toBe(true);
 });
 
 test('a failed restore is reported once and tried again', async () => {
