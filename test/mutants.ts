@@ -15,6 +15,8 @@ const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
 const leases = 'test/unit/replication/holder/leases.test.ts';
 const sharedPinset = 'test/unit/fleet/federation/shared-pinset.test.ts';
+const witness = 'test/unit/fleet/federation/witness.test.ts';
+const userPins = 'test/unit/fleet/federation/user-pins.test.ts';
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
@@ -39,7 +41,9 @@ export const targets: readonly Target[] = [
     only: /busy:|heldRows|heldCount|uncountHold\(|deleting\.|rows\.add|(insert|delete)Holds?\.run/,
     tests: [collection, blockStore],
   },
-  { file: 'src/replication/adoption/removal-rules.ts', tests: [sharedPinset] },
+  { file: 'src/replication/adoption/removal-rules.ts', tests: [sharedPinset, witness] },
+  { file: 'src/fleet/federation/witness.ts', tests: [witness] },
+  { file: 'src/fleet/federation/left-pins.ts', tests: [userPins] },
   {
     file: 'src/fleet/federation/missing-pins.ts',
     tests: [sharedPinset],

@@ -2,15 +2,16 @@
  * Records, for each pin that we share with an ipfs-cluster, how that cluster last listed it. The
  * row is the base of a three-way comparison: it shows which side has changed or removed a pin. It
  * also names the kubo pins that the cluster's peers made, for the time when they have stopped.
+ * With one pinset, the row of a removed pin stays, without entries, as long as its tombstone.
  */
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { isPackPin } from '../wire/pin-kind.ts';
-import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { above as keyAbove, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
 import { isShared, namesHolding } from './holds.ts';
-import { defineQuery, pageLimitMax } from './query.ts';
+import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
 
@@ -50,7 +51,8 @@ export const clusterPinRows = defineRow(`${reservedPrefix}cluster-pin/`, anyValu
 export interface SharedPin {
   readonly cid: CidText;
   readonly pin: PinRecord | null;
-  readonly hasTombstone: boolean;
+  /** The time of the pin's tombstone; null without one. */
+  readonly removedAtMs: Ms | null;
   /** The cluster itself, a name or a share needs the pin, so they cannot end it. */
   readonly isNeeded: boolean;
   readonly row: ClusterPinRow | null;
@@ -67,7 +69,7 @@ export const clusterPinsGet = defineQuery(
       return {
         cid,
         pin,
-        hasTombstone: pin === null && tombstonesGet(db, { cid }) !== null,
+        removedAtMs: pin === null ? (tombstonesGet(db, { cid })?.removedAtMs ?? null) : null,
         isNeeded:
           pin !== null && (isPackPin(pin) || namesHolding(db, cid).length > 0 || isShared(db, cid)),
         row: row?.value ?? null,
@@ -84,6 +86,24 @@ export const clusterPinsList = defineQuery(
     const page = indexKeys(db, { ...range, after: after && at(after).key, limit });
     const cids = page.keys.map(idOf);
     return { cids, next: page.next === null ? null : (cids.at(-1) ?? null) };
+  },
+);
+
+/** Of a page of the rows, the CIDs of those that were written after the index `above`. */
+export const clusterPinsChanged = defineQuery(
+  z.object({ above: z.int().min(0), after: z.string().nullable() }),
+  (db, { above, after }) => {
+    const { range, at, idOf } = clusterPinRows;
+    const sql = `SELECT key, version FROM index_rows
+      WHERE type = ? AND key > ? AND key < ? ORDER BY key LIMIT ?`;
+    const from = after === null ? range.prefix : at(after).key;
+    const rows = statement(db, sql).all(range.index, from, keyAbove(range.prefix), pageLimitMax);
+    const changed = rows.filter(({ version }) => Number(version) > above);
+    return {
+      cids: changed.map(({ key }) => idOf(String(key))),
+      examined: rows.length,
+      next: rows.length < pageLimitMax ? null : idOf(String(rows.at(-1)?.key)),
+    };
   },
 );
 

@@ -7,7 +7,7 @@
 
 import { addedNamesOrphaned, addedNamesOthers } from './added-names.ts';
 import { backupsHeld } from './backup-holds.ts';
-import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
+import { clusterPinsChanged, clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
 import { drainSeals } from './drain-seals.ts';
 import { pinsFetchPermit } from './fetch-permit.ts';
 import { holdsGet } from './holds.ts';
@@ -108,6 +108,7 @@ const table = {
   'placements.absent': placementsAbsent,
   'placements.bound': placementsBound,
   'placements.atRisk': placementsAtRisk,
+  'clusterPins.changed': clusterPinsChanged,
   'clusterPins.get': clusterPinsGet,
   'clusterPins.list': clusterPinsList,
   'tombstones.get': tombstonesGet,

@@ -24,6 +24,7 @@ import { askPeerId } from '../mesh/ask-peer-id.ts';
 import type { AuditLog } from '../node/access/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
+import type { Node } from '../node/node.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createHandOver } from '../replication/adoption/hand-over.ts';
 import { createLeftovers } from '../replication/adoption/leftovers.ts';
@@ -35,8 +36,8 @@ import { createFederation, type FederationNode } from './federation/federation.t
 import { createFollowerCopies, type FollowerCopy } from './federation/follower-copies.ts';
 import { createKuboPeering } from './federation/kubo-peering.ts';
 import { createMirror } from './federation/mirror.ts';
-import { createPeerPinsets } from './federation/peer-pinsets.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
+import { createUnpinEvidence } from './federation/unpin-evidence.ts';
 
 export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly config: Config;
@@ -45,7 +46,7 @@ export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
   readonly statusUrl: () => string | null;
-  readonly node: () => FederationNode | null;
+  readonly node: () => (FederationNode & Pick<Node, 'member'>) | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
   /** Has a holder hash every block of its copy. */
   readonly verify: (node: PeerId, cid: CidText) => Promise<unknown>;
@@ -146,20 +147,22 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     kuboIsStore,
     daemons: () => daemons,
   });
-  const peerPinsets = createPeerPinsets({
-    node,
+  const { engine } = config.content;
+  const evidence = createUnpinEvidence({
+    ...common,
+    nowMs,
+    isShared: engine === 'ipfs-cluster',
+    dataFolder: deps.folder.path,
     daemons: () => daemons,
     record: federation.record,
   });
-  const { engine } = config.content;
   const handOver = createHandOver({ ...common, engine, daemons: () => daemons });
   const leftovers = createLeftovers({ node, engine, daemons: () => daemons });
-  const { goneElsewhere } = peerPinsets;
   const service = config.daemons.ipfs_cluster_service;
   const isExternal = service?.mode === 'external';
   const shared = {
     copiesDefault: config.replication,
-    goneElsewhere,
+    ...evidence.forMirror,
     isExternal,
     isForeign: isExternal || service?.takeOver === true,
     onRemoved: (pin: PinRecord) => recordFollowedUnpin(deps, pin),
@@ -201,7 +204,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       peering.start();
       mirror.start();
       followers.start();
-      peerPinsets.serve();
+      evidence.start();
       handOver.start();
       leftovers.serve();
     },
@@ -217,6 +220,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
         followers.stop(),
         handOver.stop(),
       ]);
+      await evidence.stop();
       await federation.stop();
       await daemons.stop(how);
       templatePort?.close();

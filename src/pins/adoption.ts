@@ -13,6 +13,7 @@ import { removalsAllowed } from '../node/replica/unpin-guard.ts';
 import { batchCommandsOf, intakeOf } from '../replication/adoption/intake.ts';
 import {
   followsRemoval,
+  removalRowOf,
   sharedPinRemoval,
   wasShared,
 } from '../replication/adoption/removal-rules.ts';
@@ -219,7 +220,11 @@ export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
         return {
           result: 'removed',
           removal: removalOf(known),
-          commands: sharedPinRemoval(known, body.confirmMany ? null : total),
+          commands: sharedPinRemoval(
+            known,
+            body.confirmMany ? null : total,
+            isShared ? removalRowOf(known) : null,
+          ),
         };
       const request = requests.get(known.cid) ?? [];
       const commands = known.row === null ? [] : [...request, writeRow(known, null)];

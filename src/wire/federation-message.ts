@@ -32,6 +32,29 @@ export const pinsetAnswerSchema = z.looseObject({
 });
 export type PinsetAnswer = z.infer<typeof pinsetAnswerSchema>;
 
+/** A pin that both sides have had, as its row in the catalog records it. */
+const recordedPinSchema = z.looseObject({
+  cid,
+  /** The CIDs of its entries in ipfs-cluster. */
+  spellings: z.array(cid).max(8),
+  writtenAtMs: z.number(),
+  rowVersion: z.int().min(0),
+});
+export type RecordedPin = z.infer<typeof recordedPinSchema>;
+
+/** Which of these CIDs does your service list? Releases before 0.7 neither send nor read `pins`. */
+export const pinsetHasSchema = z.looseObject({
+  cids: z.array(cid).max(pinsetPageMax),
+  pins: z.array(recordedPinSchema).max(pinsetPageMax).optional(),
+});
+
+export const pinsetHasAnswerSchema = z.looseObject({
+  cids: z.array(cid).max(pinsetPageMax),
+  /** Those of `pins` whose entry the service's present process has listed. */
+  listedBefore: z.array(cid).max(pinsetPageMax).optional(),
+});
+export type PinsetHasAnswer = z.infer<typeof pinsetHasAnswerSchema>;
+
 /** How far a member is with a restart of its daemons, of which the leader allows one at a time. */
 export const restartTurnSchema = z.looseObject({ step: z.enum(['wanted', 'begun', 'done']) });
 export type RestartLockRequest = z.infer<typeof restartTurnSchema>;

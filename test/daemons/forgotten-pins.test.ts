@@ -58,6 +58,20 @@ test('an unpin on any peer is followed, and the audit log names the pin', async 
   await poll(async () => (await Promise.all(audits())).join()).toContain(`unwanted, ${cid}`);
 });
 
+test("an unpin is followed that only the other members' services have seen", async () => {
+  const cid = await fleet.add(first, 'unseen', 1);
+  const { leader, next, third } = await roles();
+  await fleet.shared(leader, [cid]);
+  await Promise.all([fleet.witnessed(next, cid), fleet.witnessed(third, cid)]);
+  await fleet.cli(leader, 'pause');
+  await fleet.call(third, service, `pins/${cid}`, 'DELETE');
+  await poll(() => fleet.pinset(next)).not.toContain(cid);
+  await fleet.cli(leader, 'daemon', 'restart', service, '--force');
+  await fleet.cli(leader, 'resume');
+  await poll(() => fleet.pins(leader)).not.toContain(cid);
+  await expectAllFiles();
+});
+
 test("a new leader keeps a pin that only the old leader's service has had", async () => {
   const { leader, next, third } = await roles();
   const act = (node: string, action: 'start' | 'stop') =>

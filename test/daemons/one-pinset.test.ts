@@ -87,6 +87,54 @@ test("a user's kubo pin survives an unpin that the service forgets", async () =>
   await expectRestored();
 });
 
+test('a removed pin stays removed when the service forgets the unpin', async () => {
+  const user = userOf(fleet.cluster);
+  const cid = await user.ipfs(
+    node,
+    'add',
+    '-Q',
+    '--cid-version=1',
+    '--pin=false',
+    user.file(3, 99),
+  );
+  await fleet.call(node, service, `pins/${cid}`);
+  await fleet.shared(node, [cid]);
+  const before = join(fleet.cluster.dir, 'pinset-with-theirs');
+  await whileStopped(() => cpSync(fleet.pinsetFolder(node), before, { recursive: true }));
+  await fleet.cli(node, 'pin', 'rm', cid);
+  await expectAllFiles();
+  await whileStopped(() => {
+    fleet.wipePinset(node);
+    cpSync(before, fleet.pinsetFolder(node), { recursive: true });
+  });
+  await expectAllFiles();
+  await poll(() => user.kuboPins(node)).not.toContain(cid);
+});
+
+test('a pin that the service has forgotten leaves kubo when it is removed', async () => {
+  const kuboPins = () => userOf(fleet.cluster).kuboPins(node);
+  const cid = await fleet.add(node, 'forgotten', 1);
+  await poll(kuboPins).toContain(cid);
+  await fleet.cli(node, 'daemon', 'stop', service);
+  fleet.wipePinset(node);
+  await fleet.cli(node, 'pin', 'rm', cid);
+  await fleet.cli(node, 'daemon', 'start', service);
+  await poll(kuboPins).not.toContain(cid);
+  await expectAllFiles();
+});
+
+test('an unpin is followed that happens while the agent is down', async () => {
+  const cid = await fleet.add(node, 'unwanted', 1);
+  await fleet.shared(node, [cid]);
+  await fleet.witnessed(node, cid);
+  const url = (await fleet.cluster.daemon(node, service))?.url;
+  await fleet.cluster.signal(node, 'SIGKILL');
+  expect((await fetch(`${url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
+  await fleet.start();
+  await poll(() => fleet.pins(node)).not.toContain(cid);
+  await expectAllFiles();
+});
+
 test('a restored cluster keeps what was restored', async () => {
   const target = join(fleet.cluster.dir, 'target');
   const keyFile = join(fleet.cluster.dir, 'backup.key');

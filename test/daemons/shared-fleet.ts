@@ -2,7 +2,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { clusterPinRows } from '../../src/catalog/cluster-pins.ts';
 import { createClient } from '../../src/client/index.ts';
+import { openMarkFile } from '../../src/fleet/federation/mark-file.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { addFile } from './add-file.ts';
@@ -86,6 +88,17 @@ export async function createSharedFleet(names: readonly string[]) {
         return cids.every((cid) => listed.includes(cid)) || null;
       };
       await until('the pins are shared', areListed, { deadlineMs: 90_000, everyMs: 250, seen });
+    },
+    /** Waits until a node's disk has the evidence that its service lists this shared pin. */
+    witnessed: async (node: string, cid: string): Promise<void> => {
+      const seen = async () => openMarkFile(cluster.node(node).data).read();
+      const { index: type, key } = clusterPinRows.at(cid);
+      const isMarked = async () => {
+        const mark = await seen();
+        const row = await withClient(node, (client) => client.getIndexEntry({ type, key }));
+        return (mark !== null && mark.index >= row.version && !mark.exceptions.has(cid)) || null;
+      };
+      await until('the mark covers it', isMarked, { deadlineMs: 90_000, everyMs: 250, seen });
     },
     /** A killed service forgets any number of its latest pins. This makes it all of them. */
     wipePinset: (node: string): void => rmSync(pinsetFolder(node), { recursive: true }),

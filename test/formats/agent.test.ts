@@ -282,7 +282,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         expect((await stores.catalog.query('clusterPins.get', { cids })).value).toMatchObject([
           ...ours.map(({ cid }) => rowOf(cid, true)),
           ...theirs.map(({ cid }) => rowOf(cid, false)),
-          ...removed.map(() => ({ pin: null, row: null, hasTombstone: true })),
+          ...removed.map(() => ({ pin: null, row: null, removedAtMs: expect.any(Number) })),
         ]);
       });
 

@@ -2993,6 +2993,8 @@ export interface Federation {
     queued: number;
     /** Pins that ipfs-cluster has dropped and we keep */
     removalsHeld?: number;
+    /** The age of the leader's list of ipfs-cluster's pins */
+    listedAgoMs?: number;
   };
   followers: {
     node: string;

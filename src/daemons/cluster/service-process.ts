@@ -21,12 +21,12 @@ function processIdOf(pid: number): ProcessId | null {
 }
 
 const nameOf = (process: ProcessId | null): string | null =>
-  process !== null && isAlive(process) ? `${process.pid} ${process.started}` : null;
+  process !== null && isAlive(process) ? `${process.boot} ${process.pid} ${process.started}` : null;
 
 function managedProcess(pid: number | null): string | null {
   if (pid === null) return null;
   // Without /proc no daemon is adopted, and the supervisor sees each exit of its child.
-  if (bootId() === '') return pidExists(pid) ? `${pid}` : null;
+  if (bootId() === '') return pidExists(pid) ? `${performance.timeOrigin} ${pid}` : null;
   return nameOf(processIdOf(pid));
 }
 
@@ -37,7 +37,10 @@ async function listenerAt(address: string | null): Promise<ProcessId | null> {
   return owner !== null && isServiceCommand(owner.argv) ? processIdOf(owner.pid) : null;
 }
 
-/** The function returns a name for the process that runs now, or null if that can't be told. */
+/**
+ * The function returns a name for the process that runs now, or null if that can't be told. No
+ * other process ever gets that name, also after a restart of the agent or the machine.
+ */
 export function createServiceProcess(
   view: () => Pick<DaemonView, 'mode' | 'pid' | 'url'>,
   nowMs: () => Ms,

@@ -34,6 +34,7 @@ import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
 import { dropsPeer, isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { movingPin, reallocate } from './reallocate.ts';
+import type { Sightings } from './sightings.ts';
 
 const changeMsMax: Ms = 30_000;
 /** How long an import may make no progress. Its total time is not limited. */
@@ -60,7 +61,7 @@ export interface MirrorChangesDeps {
   readonly capacity: Pick<MirrorCapacity, 'lacking'>;
   readonly proofs: Pick<CopyProofs, 'prove'>;
   /** Gets each entry that is read from the service. */
-  readonly onEntry?: ((entry: ClusterAllocation) => void) | undefined;
+  readonly sightings?: Pick<Sightings, 'recorder'> | undefined;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
 }
@@ -80,8 +81,9 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
 
   async function readPin({ client }: Target, cid: string): Promise<ClusterAllocation | null> {
+    const record = deps.sightings?.recorder();
     const entry = await ask((signal) => allocation(client, cid, signal));
-    if (entry !== null) deps.onEntry?.(entry);
+    if (entry !== null) record?.(entry);
     return entry;
   }
 

@@ -23,7 +23,8 @@ export interface MirrorWindow {
   advance(): void;
 }
 
-export function createMirrorScope() {
+/** `onAdvance` learns whether the scan has returned to its start. */
+export function createMirrorScope(onAdvance: (isAtStart: boolean) => void) {
   let after: CidText | null = null;
   let changes: ChangeCursor | null = null;
   const changed = new Set<CidText>();
@@ -60,6 +61,7 @@ export function createMirrorScope() {
         after = end;
         // A changed pin that is still not as wanted is left to the scan.
         changed.clear();
+        onAdvance(end === null);
       },
     };
   }

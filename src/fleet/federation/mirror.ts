@@ -8,11 +8,10 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import type { Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
-import { createServiceProcess } from '../../daemons/cluster/service-process.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -28,15 +27,15 @@ import {
   type MirrorNode,
   type Target,
 } from './mirror-changes.ts';
+import { createMirrorPace } from './mirror-pace.ts';
 import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope.ts';
 import { isNowhere, matches, narrows, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
-import { createSightings } from './sightings.ts';
+import type { Sightings } from './sightings.ts';
 
 const roundMs: Ms = 3000;
 const listSilentMsMax: Ms = 60_000;
-const listShareMax = 1 / 20;
 const changesMax = 64;
 /** The retry delay for a change that missed its goal (peers without metrics). */
 const againMs: Ms = 8000;
@@ -44,16 +43,15 @@ const triedMax = 10_000;
 const leftOutMax = 100_000;
 
 export interface MirrorDeps
-  extends Omit<MirrorChangesDeps, 'capacity' | 'proofs' | 'onEntry'>,
+  extends Omit<MirrorChangesDeps, 'capacity' | 'proofs' | 'sightings'>,
     ArrivalsDeps,
     MirrorCapacityDeps,
     Pick<CopyProofsDeps, 'verify'> {
   /** Set if both sides have one pinset. */
   readonly shared?:
-    | Pick<
-        SharedPinsetDeps,
-        'copiesDefault' | 'goneElsewhere' | 'isForeign' | 'isExternal' | 'onRemoved'
-      >
+    | (Omit<SharedPinsetDeps, 'change' | 'proofs' | 'onWork' | 'wallMs' | 'event' | 'onFailure'> & {
+        readonly sightings: Pick<Sightings, 'checkProcess' | 'recorder'>;
+      })
     | undefined;
   readonly node: () => MirrorNode | null;
   readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
@@ -69,6 +67,8 @@ export interface MirrorState {
   readonly queued: number;
   /** With one pinset: pins that ipfs-cluster no longer lists, and whose removal is not followed. */
   readonly removalsHeld?: number;
+  /** The age of the list from which the mirror knows what users changed in ipfs-cluster. */
+  readonly listedAgoMs?: Ms;
 }
 
 const off: MirrorState = { state: 'off', code: null, detail: null, pins: 0, queued: 0 };
@@ -88,10 +88,11 @@ export function createMirror(deps: MirrorDeps): Mirror {
   /** The last CID that was moved, when the moves take several rounds. */
   let movedTo = '';
   let pinset: ServicePinset | null = null;
-  let listAtMs: Ms = 0;
+  let heldAtIndex = 0;
   /** The pins that rightly are not in ipfs-cluster, as far as the scan has seen them. */
   const leftOut = new Set<string>();
-  const scope = createMirrorScope();
+  const pace = createMirrorPace(deps.nowMs);
+  const scope = createMirrorScope(pace.scanned);
   const aborter = new AbortController();
   const stop = aborter.signal;
   const capacity = createMirrorCapacity(deps);
@@ -100,15 +101,26 @@ export function createMirror(deps: MirrorDeps): Mirror {
     onLate: (cid) => {
       tried.delete(cid);
       scope.include(cid);
+      pace.noteWork();
     },
   });
+  /** Only a pin that is not as it should be needs a proof. */
+  function isProofDue(cid: CidText): boolean {
+    pace.noteWork();
+    return proofs.isDue(cid);
+  }
   const serviceView = () => deps.daemons().one('ipfs_cluster_service').view();
-  const sightings =
-    deps.shared && createSightings(createServiceProcess(serviceView, deps.nowMs), deps.nowMs);
-  const onEntry = sightings?.note;
-  const change = createMirrorChanges({ ...deps, capacity, proofs, onEntry }, stop);
+  const sightings = deps.shared?.sightings;
+  const change = createMirrorChanges({ ...deps, capacity, proofs, sightings }, stop);
   const shared =
-    sightings && createSharedPinset({ ...deps, ...deps.shared, change, proofs, sightings });
+    deps.shared &&
+    createSharedPinset({
+      ...deps,
+      ...deps.shared,
+      change,
+      proofs: { isDue: isProofDue },
+      onWork: pace.noteWork,
+    });
   const arrivals = createArrivals(deps);
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
@@ -129,19 +141,16 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return service.client;
   }
 
-  /**
-   * A small pinset is read for every round. Reading a large one takes a small share of the time.
-   */
+  /** A small pinset is read for every round, and a large one when mirror-pace.ts says so. */
   async function currentPinset(to: Target): Promise<ServicePinset> {
     const begunMs = deps.nowMs();
-    if (pinset !== null && pinset.size() >= windowPins && begunMs < listAtMs) return pinset;
-    await sightings?.beginList();
+    if (pinset !== null && pinset.size() >= windowPins && !pace.isListDue()) return pinset;
     const list = (signal: AbortSignal, goesOn: () => void) =>
-      readServicePinset(to.client, signal, goesOn, onEntry);
+      readServicePinset(to.client, signal, goesOn, sightings?.recorder());
     const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
     pinset?.close();
     pinset = read;
-    listAtMs = begunMs + (deps.nowMs() - begunMs) / listShareMax;
+    pace.listed(begunMs, read.size());
     await change
       .removePlaceholders(to, read.placeholders)
       .catch(reportFailure('the placeholder of a move was not removed'));
@@ -172,8 +181,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
   const absentOf = (total: number, there: ServicePinset): number =>
     Math.max(0, total - leftOut.size - there.size());
 
-  const mayTry = (cid: string): boolean =>
-    deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
+  function mayTry(cid: string): boolean {
+    pace.noteWork();
+    return deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
+  }
 
   async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
     tried.set(wanted.cid, deps.nowMs());
@@ -268,7 +279,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
         if (known !== undefined) unwanted.push(cid);
         continue;
       }
-      if (known !== undefined && narrows(known, wanted.peers) && !proofs.isDue(cid)) continue;
+      if (known !== undefined && narrows(known, wanted.peers) && !isProofDue(cid)) continue;
       const takers = takersOf(wanted, record, known, node.self);
       const lacking = capacity.lacking(wanted, takers);
       if (known === undefined || lacking !== null) queued += 1;
@@ -296,12 +307,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
     }
     for (const cid of unwanted) {
       if (removed >= most || stop.aborted) break;
-      if (!proofs.isDue(cid)) continue;
+      if (!isProofDue(cid)) continue;
       removed += 1;
       if (await change.withdraw(to, cid)) there.set(cid, null);
     }
     if (paused || Math.max(changes, removed) < most) window.advance();
     if (!window.isWhole) [pins, queued] = [total, Math.max(queued, absentOf(total, there))];
+    if (removed > 0) pace.noteWork();
     if (changes + removed > 0) rounds.trigger();
     if (paused)
       return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
@@ -314,12 +326,28 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return { state: 'mirroring', code: null, detail: null, pins, queued };
   }
 
+  /** Whether the last round found nothing to do, and nothing has changed since. */
+  async function isResting(node: MirrorNode, record: FederationRecord): Promise<boolean> {
+    const { catalog } = node.stores;
+    const process = sightings ? await sightings.checkProcess() : serviceView().pid;
+    const appliedIndex = catalog.appliedIndex();
+    const isDue = pace.isRoundDue({
+      source: `${node.replica.mayAct()?.term} ${process}`,
+      peers: JSON.stringify(record.peers.map((peer) => [peer, node.directory.isMember(peer.node)])),
+      appliedIndex,
+    });
+    // The end of a held removal changes only its row, which no list of changes has.
+    if (isDue && (state.removalsHeld ?? 0) > 0 && appliedIndex !== heldAtIndex) pace.scanAll();
+    heldAtIndex = appliedIndex;
+    return !isDue && state.state === 'mirroring' && state.queued === 0;
+  }
+
   async function next(): Promise<MirrorState> {
     const node = deps.node();
     const record = deps.record();
     if (node === null || record === null || record.peers.length === 0) return off;
     if (node.replica.mayAct() === null) {
-      listAtMs = 0; // another leader may change the pinset
+      pace.forget(); // another leader may change the pinset
       shared?.forget();
       leftOut.clear();
       return { ...off, state: 'following' };
@@ -335,14 +363,19 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const daemon = deps.daemons().one('ipfs_cluster_service');
     const endpoint = daemon.endpoint();
     if (daemon.view().state !== 'running' || endpoint === null) {
-      listAtMs = 0; // it may come back without its latest pins
+      pace.forget(); // it may come back without its latest pins
       const detail = `the leader's ipfs-cluster-service is ${daemon.view().state}`;
       return { ...waiting, code: 'no-trusted-service', detail };
     }
     try {
+      if ((await isResting(node, record)) && pinset !== null) {
+        deps.hold(pinset);
+        return state;
+      }
       if (shared) return await share(shared, node, record, endpoint, pins);
       return await mirror(node, record, endpoint, pins);
     } catch (thrown) {
+      pace.noteWork();
       const detail = asAgentError(thrown).message;
       return { ...waiting, code: 'service-unreachable', detail };
     }
@@ -374,12 +407,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
       await service?.client.close();
       pinset?.close();
       pinset = null;
-      sightings?.close();
     },
     state: () => {
       // A round may wait long for the list. The daemon's probe shows a failure sooner.
       const wrong = serviceView().checkError;
-      if (state.state !== 'mirroring' || wrong === null) return state;
+      const listedAgoMs = pace.listedAgoMs();
+      if (state.state !== 'mirroring') return state;
+      if (wrong === null) return { ...state, ...(listedAgoMs !== null && { listedAgoMs }) };
       return { ...state, state: 'queued', code: 'service-unreachable', detail: wrong };
     },
   };

@@ -14,23 +14,25 @@ import {
   fateOf,
   followsRemoval,
   heldRemoval,
+  recordedPinOf,
+  removalRowOf,
   sharedPinRemoval,
-  spellingsOf,
 } from '../../replication/adoption/removal-rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import type { Sightings } from './sightings.ts';
+import type { RecordedPin } from '../../wire/federation-message.ts';
+import type { PeerAnswers } from './peer-pinsets.ts';
+import type { Witness } from './witness.ts';
 
 /** A round's removals share one log entry, so the unpin guard accepts all or none. */
 const askedMax = 400;
 const heldMax = 100_000;
 
 export interface MissingPinsDeps {
-  readonly sightings: Pick<Sightings, 'confirm'>;
+  readonly witness: Pick<Witness, 'confirm'>;
   /** The operator runs this node's service. */
   readonly isExternal: boolean;
   readonly wallMs: () => Ms;
-  /** The CIDs that the other peers lack too. None if too few of them answer. */
-  readonly goneElsewhere: (cids: readonly string[]) => Promise<ReadonlySet<string>>;
+  readonly askPeers: (pins: readonly RecordedPin[]) => Promise<PeerAnswers>;
   readonly onRemoved: (pin: PinRecord) => void;
 }
 
@@ -53,18 +55,19 @@ export function createMissingPins(deps: MissingPinsDeps) {
       .filter((known) => known.row?.held === undefined && followsRemoval(known, deps.wallMs()))
       .slice(0, askedMax);
     const gone = new Set<SharedPin>();
-    if (asked.length === 0) return gone;
-    const elsewhere = await deps.goneElsewhere(asked.flatMap(spellingsOf));
+    if (asked.length === 0) return { gone, unpinned: new Set<CidText>() };
+    const { lacking, unpinned } = await deps.askPeers(asked.map(recordedPinOf));
     for (const known of asked)
-      if (spellingsOf(known).every((cid) => elsewhere.has(cid)) && (await round.isAbsent(known)))
-        gone.add(known);
-    return gone;
+      if (lacking.has(known.cid) && (await round.isAbsent(known))) gone.add(known);
+    return { gone, unpinned };
   }
 
   /** Returns false if the guard on many removals has refused them. */
   async function remove(round: MissingRound, unpinned: readonly SharedPin[]): Promise<boolean> {
     try {
-      const removals = unpinned.map((known) => sharedPinRemoval(known, round.total));
+      const removals = unpinned.map((known) =>
+        sharedPinRemoval(known, round.total, removalRowOf(known)),
+      );
       if (await round.commit(removals))
         for (const { pin } of unpinned) deps.onRemoved(present(pin, 'the removed pin'));
       return true;
@@ -77,13 +80,12 @@ export function createMissingPins(deps: MissingPinsDeps) {
   /** Returns the pins to pin there again, and the number of those that wait for other peers. */
   async function settle(round: MissingRound, missing: readonly SharedPin[]) {
     if (missing.length === 0) return { forgotten: [], waiting: 0 };
-    const gone = await goneEverywhere(round, missing);
-    const wasListed = await deps.sightings.confirm();
+    const { gone, unpinned: seenElsewhere } = await goneEverywhere(round, missing);
+    const wasListedHere = await deps.witness.confirm();
     const byFate = Map.groupBy(missing, (known): Fate => {
-      const { writtenAtMs } = present(known.row, 'the row of a missing pin');
       const absence = {
         isEverywhere: gone.has(known),
-        wasListed: spellingsOf(known).some((cid) => wasListed(cid, writtenAtMs)),
+        wasListed: seenElsewhere.has(known.cid) || wasListedHere(recordedPinOf(known)),
         isExternal: deps.isExternal,
       };
       return fateOf(known, absence, deps.wallMs());

@@ -17,7 +17,10 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs, markName } from '../../daemons/cluster/rest.ts';
 import { batchCommandsOf, intakeOf, rowOf } from '../../replication/adoption/intake.ts';
 import {
+  entryVersionAfter,
   hasLatestEntry,
+  isRemovalRow,
+  rowAfterRemoval,
   spellingsOf,
   wasShared,
 } from '../../replication/adoption/removal-rules.ts';
@@ -52,6 +55,8 @@ export interface SharedPinsetDeps extends MissingPinsDeps {
   /** This node's service is external or was taken over, so the agents did not found its pinset. */
   readonly isForeign: boolean;
   readonly copiesDefault: Copies;
+  /** A difference between the two sides is being committed. */
+  readonly onWork: () => void;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -124,6 +129,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     let isDone = true;
     for (const batch of batchCommandsOf(groups)) {
       if (node.replica.mayAct() === null) return false;
+      deps.onWork();
       const how = { idempotency: null, timeoutMs: proposeMsMax };
       // After a conflict, the next round compares these pins again.
       if (!(await node.replica.proposer.propose(batch, how)).ok) isDone = false;
@@ -165,7 +171,8 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     await change.readPin(round.to, written.cid);
     const { version } = present(known.pin, 'the pin that was written');
     const row = rowOf(round.there.entries(known.cid), known);
-    return [writeRow(known, { ...row, pinVersion: version })];
+    const pinVersion = entryVersionAfter(known, row.writtenAtMs, version);
+    return [writeRow(known, { ...row, pinVersion })];
   }
 
   async function push(round: Round, known: SharedPin, pin: PinRecord): Promise<SimpleCommand[]> {
@@ -197,13 +204,13 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
 
   async function unpin(round: Round, known: SharedPin): Promise<SimpleCommand[]> {
     const { to, there } = round;
-    if (!known.hasTombstone || !round.mayChange(known.cid)) return [];
+    if (known.removedAtMs === null || !round.mayChange(known.cid)) return [];
     if (!(await isCurrent(round, known.cid, []))) return [];
     for (const { cid } of there.entries(known.cid).filter((each) => !isPart(each))) {
       if (!(await change.unpinShared(to, cid))) return [];
       there.set(cid, null);
     }
-    return known.row === null ? [] : [writeRow(known, null)];
+    return rowAfterRemoval(known);
   }
 
   /** Gives the pin a new entry, under the CID and in the mode of the one that was lost. */
@@ -276,9 +283,10 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
       if (listed.length === 0) {
         const wanted = pin && wantedOf(pin, record, to.node.directory.isMember);
         if (wasShared(known, context.nowMs)) missing.push(known);
+        else if (pin === null) return rowAfterRemoval(known);
         else if (wanted !== null && isNowhere(wanted) && !row?.digests) return [];
-        else if (row !== null) return [writeRow(known, null)];
-        else if (pin !== null && (pin.expiresAtMs ?? Infinity) > context.nowMs) unknown.push(pin);
+        else if (row !== null && !isRemovalRow(row)) return [writeRow(known, null)];
+        else if ((pin.expiresAtMs ?? Infinity) > context.nowMs) unknown.push(pin);
         return [];
       }
       const writtenFor = Math.max(...listed.map(change.addedFor));

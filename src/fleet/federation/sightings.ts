@@ -1,7 +1,7 @@
 /**
  * Remembers which entries the present process of this node's ipfs-cluster-service has listed. That
- * is the evidence for following an unpin (adoption/removal-rules.ts). It ends with that process
- * and with the agent, so it is kept in a temporary database.
+ * is the evidence for following an unpin (adoption/removal-rules.ts). It is kept in a temporary
+ * database, and witness.ts condenses it into a mark that outlasts the agent.
  */
 import { DatabaseSync } from 'node:sqlite';
 import type { Ms } from '../../base/brand.ts';
@@ -9,19 +9,19 @@ import { type TheirPin, writtenAtMsOf } from '../../replication/adoption/their-p
 
 /** How long an entry is remembered after the last list that had it. */
 const keptMs: Ms = 86_400_000;
-/** So many rows are checked for their age before each list. */
+/** So many rows are checked for their age, this often. */
 const sweptMax = 5000;
+const sweepsApartMs: Ms = 60_000;
 
 export interface Sightings {
-  /** Call it before a list is requested. */
-  beginList(): Promise<void>;
-  /** Takes each entry that the service shows when asked. The answer to a write is no such entry. */
-  note(entry: TheirPin): void;
+  /** Returns the service's process, if that can be told, and forgets what an earlier one listed. */
+  checkProcess(): Promise<string | null>;
   /**
-   * Call it after the service has answered that it lacks some entries. Its result says whether the
-   * process that gave those answers has listed an entry.
+   * Call it before a request. Its result takes each entry that the service shows, unless a later
+   * process has been found meanwhile. The answer to a write is no such entry.
    */
-  confirm(): Promise<(cid: string, writtenAtMs: Ms) => boolean>;
+  recorder(): (entry: TheirPin) => void;
+  has(cid: string, writtenAtMs: Ms): boolean;
   close(): void;
 }
 
@@ -40,31 +40,33 @@ export function createSightings(
   const removeOld = db.prepare('DELETE FROM seen WHERE cid > ? AND cid <= ? AND listed < ?');
   let lister: string | null = null;
   let sweptTo = '';
+  let sweepAtMs = 0;
 
-  async function checkProcess(): Promise<void> {
+  async function checkProcess(): Promise<string | null> {
     const running = await serviceProcess();
     if (running !== lister) db.exec('DELETE FROM seen');
     lister = running;
+    if (nowMs() >= sweepAtMs) sweep();
+    return running;
   }
 
   function sweep(): void {
     const end = String(pageEnd.get(sweptTo, sweptMax)?.cid ?? '');
     removeOld.run(sweptTo, end, nowMs() - keptMs);
     sweptTo = end;
+    sweepAtMs = nowMs() + sweepsApartMs;
   }
 
   return {
-    beginList: async () => {
-      await checkProcess();
-      sweep();
+    checkProcess,
+    recorder: () => {
+      const asked = lister;
+      return (entry) => {
+        if (asked !== null && asked === lister)
+          insert.run(entry.cid, writtenAtMsOf(entry), Math.round(nowMs()));
+      };
     },
-    note: (entry) => {
-      if (lister !== null) insert.run(entry.cid, writtenAtMsOf(entry), Math.round(nowMs()));
-    },
-    confirm: async () => {
-      await checkProcess();
-      return (cid, writtenAtMs) => find.get(cid, writtenAtMs) !== undefined;
-    },
+    has: (cid, writtenAtMs) => find.get(cid, writtenAtMs) !== undefined,
     close: () => {
       if (db.isOpen) db.close();
     },

@@ -21,7 +21,14 @@ import type { Command, SimpleCommand } from '../../wire/command.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
-import { entryVersionOf, hasLatestEntry, isNewer } from './removal-rules.ts';
+import {
+  entryVersionAfter,
+  entryVersionOf,
+  hasLatestEntry,
+  isNewer,
+  isRemovalRow,
+  removedUpToMs,
+} from './removal-rules.ts';
 import {
   adoptedPolicyOf,
   digestsOf,
@@ -108,9 +115,9 @@ export function intakeOf(
 ): Intake {
   const { cid, pin } = known;
   const old = known.row && { ...known.row, pinVersion: entryVersionOf(known) };
-  const pinVersion = Math.max(entryVersionOf(known), writtenFor);
   const whole = listed.filter((each) => !isPart(each));
   const primary = primaryOf(whole);
+  const pinVersion = entryVersionAfter(known, primary ? writtenAtMsOf(primary) : 0, writtenFor);
   const result = (
     outcome: Intake['outcome'],
     row: ClusterPinRow | null,
@@ -138,10 +145,10 @@ export function intakeOf(
 
   if (pin === null) {
     const wasRemoved =
-      base === null
-        ? isOurs(primary) && known.hasTombstone
-        : changed.length === 0 && (isOurs(primary) || row.writtenAtMs === old?.writtenAtMs);
-    if (wasRemoved) return result('removed-here', row);
+      known.removedAtMs === null
+        ? changed.length === 0 && (isOurs(primary) || row.writtenAtMs === old?.writtenAtMs)
+        : isOurs(primary) || (base !== null && row.writtenAtMs <= removedUpToMs(known));
+    if (wasRemoved) return result('removed-here', old && isRemovalRow(old) ? null : row);
     if (isPackPin(policy) || (policy.expiresAtMs ?? Infinity) <= context.nowMs)
       return result('skipped', bare);
     const labels = withDate(policy.labels, primary);
@@ -151,8 +158,10 @@ export function intakeOf(
     const placed = holders.length === 0 ? [] : [firstAllocation(cid, holders, context.term)];
     return result('new', row, [made, ...placed], notes);
   }
-  if (known.isNeeded || (base === null && isOurs(primary))) return result('same', row);
   const isFirst = base === null || isNewer(known);
+  // Neither the mirror's own entry nor that of a pin which was removed here has anything to add.
+  const isStale = isOurs(primary) || (base !== null && row.writtenAtMs === old?.writtenAtMs);
+  if (known.isNeeded || (isFirst && isStale)) return result('same', row);
   const wanted = isFirst ? union(pin, policy) : merged(pin, policy, changed);
   if (isDeepStrictEqual(wanted, merged(pin, policy, []))) return result('same', row);
   return result('changed', row, [pinPut(cid, wanted, { expectedVersion: pin.version })], notes);

@@ -129,6 +129,7 @@ export const Federation = z.object({
     pins: int,
     queued: int,
     removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
+    listedAgoMs: int.optional().describe("The age of the leader's list of ipfs-cluster's pins"),
   }),
   /** What the followers hold besides the planned copies. `bytes` is the size of a kubo's repo. */
   followers: z.array(

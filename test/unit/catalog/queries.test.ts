@@ -233,6 +233,7 @@ test('no page reads a whole table', () => {
     'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],
     'pins.changedWhole': [{ above: 1 }],
     'pins.changedHeads': [{ above: 1 }],
+    'clusterPins.changed': [{ above: 1, after: null }],
     'pins.changedCount': [{ above: 1 }],
     // It scans by design, as query-files.ts explains.
     'pins.sorted': [],

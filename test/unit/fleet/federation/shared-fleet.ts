@@ -4,20 +4,30 @@ import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { present } from '../../../../src/base/assert.ts';
 import { AgentError } from '../../../../src/base/error.ts';
+import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
 import { type PinRequest, pinPut } from '../../../../src/catalog/pin-request.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
+import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
 import {
   createMirrorChanges,
   type Target,
 } from '../../../../src/fleet/federation/mirror-changes.ts';
+import { peerAnswersOf } from '../../../../src/fleet/federation/peer-pinsets.ts';
 import { readServicePinset } from '../../../../src/fleet/federation/service-pinset.ts';
 import {
   createSharedPinset,
   type SharedPinsetDeps,
 } from '../../../../src/fleet/federation/shared-pinset.ts';
 import { createSightings } from '../../../../src/fleet/federation/sightings.ts';
+import {
+  createWitness,
+  type OwnService,
+  type WitnessDeps,
+} from '../../../../src/fleet/federation/witness.ts';
+import type { ListedMark } from '../../../../src/replication/adoption/removal-rules.ts';
 import { firstAllocation } from '../../../../src/replication/plan/first-allocation.ts';
+import { pagesAfter } from '../../../../src/system/pages.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import { createBench } from '../../catalog/log-writer.ts';
 import { createService, type Service } from './crdt-services.ts';
@@ -29,18 +39,33 @@ export const version0Of = (n: number): string => CID.createV0(hashOf(n)).toStrin
 export interface FleetOptions {
   readonly isExternal?: boolean;
   readonly isForeign?: boolean;
+  readonly tombstonesMax?: number;
   /** Replaces parts of what a round depends on, to plant a bug. */
   readonly plant?: (deps: SharedPinsetDeps) => Partial<SharedPinsetDeps>;
+  readonly plantInWitness?: (deps: WitnessDeps) => Partial<WitnessDeps>;
+  /** Falsifies what a round reads about each pin. */
+  readonly plantInRows?: (known: SharedPin) => SharedPin;
+}
+
+interface Agent {
+  readonly service: Service;
+  readonly change: ReturnType<typeof createMirrorChanges>;
+  readonly sightings: ReturnType<typeof createSightings>;
+  readonly witness: ReturnType<typeof createWitness>;
+  readonly shared: ReturnType<typeof createSharedPinset>;
 }
 
 export function createSharedFleet(options: FleetOptions = {}) {
-  const { isExternal = false, isForeign = isExternal } = options;
-  const bench = createBench();
+  const { isExternal = false, isForeign = isExternal, tombstonesMax } = options;
+  const bench = createBench(tombstonesMax === undefined ? {} : { tombstonesMax });
   const nodes = ['a', 'b', 'c'];
   const peerIds = nodes.map((node) => `peer-${node}`);
   const world = {
     wallMs: 1_000_000,
+    /** How far the clock moves with each write. */
+    tickMs: 1000,
     leader: 0,
+    epoch: 'first',
     /** Why removals fail. `needs-confirmation` is the guard on many removals. */
     refusal: null as 'needs-confirmation' | 'unavailable' | null,
     /** Whether the agents can tell their services' processes apart. */
@@ -51,7 +76,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
     whileAsking: (_cids: readonly string[]): unknown => null,
   };
   function tick(): number {
-    world.wallMs += 1000;
+    world.wallMs += world.tickMs;
     return world.wallMs;
   }
   const services = peerIds.map((peerId) => createService(peerId, peerIds, tick));
@@ -61,23 +86,54 @@ export function createSharedFleet(options: FleetOptions = {}) {
   const events: string[] = [];
   const removed: string[] = [];
 
+  const run = (command: Command) => bench.run(command, { atMs: world.wallMs });
   async function propose(command: Command) {
     if (world.refusal !== null && JSON.stringify(command).includes('ofPins'))
       throw new AgentError(world.refusal, 'the removal was refused');
-    return bench.run(command);
+    return run(command);
   }
-  const query = async (name: 'stats', args: never) => ({ value: queries[name](bench.db, args) });
+  async function query(name: 'stats' | 'clusterPins.get', args: never) {
+    const { plantInRows = (known) => known } = options;
+    if (name === 'clusterPins.get')
+      return { value: queries[name](bench.db, args).map(plantInRows) };
+    return { value: queries[name](bench.db, args) };
+  }
   const node = {
     stores: { catalog: { query } },
     directory: { isMember: () => true },
     replica: { mayAct: () => ({ term: 1 }), proposer: { propose } },
   };
 
-  function startAgent(service: Service) {
+  /** What each agent has on its disk. */
+  const marks = new Map<Service, ListedMark>();
+  const requests = { find: 0, each: 0 };
+  const asked = (service: Service): OwnService => ({
+    find: async (cid) => {
+      requests.find += 1;
+      return service.get(cid);
+    },
+    each: async (visit) => {
+      requests.each += 1;
+      for (const entry of service.list()) visit(entry);
+    },
+  });
+
+  function startAgent(service: Service): Agent {
     const wallMs = (): number => world.wallMs;
     const event = (type: string): void => void events.push(type);
     const serviceProcess = async () => (world.knowsProcesses ? service.process() : null);
     const sightings = createSightings(serviceProcess, wallMs);
+    const witnessDeps: WitnessDeps = {
+      sightings,
+      file: {
+        read: () => marks.get(service) ?? null,
+        write: async (mark) => void marks.set(service, mark),
+      },
+      epoch: () => world.epoch,
+      appliedIndex: () => bench.log.index(),
+      query: (async (name: 'stats', args: never) => (await query(name, args)).value) as never,
+    };
+    const witness = createWitness({ ...witnessDeps, ...options.plantInWitness?.(witnessDeps) });
     const change = createMirrorChanges(
       {
         daemons: () => ({ one: () => ({ endpoint: () => null }) }) as unknown as Daemons,
@@ -86,7 +142,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
         announceChange: async () => undefined,
         capacity: { lacking: () => null },
         proofs: { prove: async () => true },
-        onEntry: sightings.note,
+        sightings,
         wallMs,
         event,
       },
@@ -94,47 +150,62 @@ export function createSharedFleet(options: FleetOptions = {}) {
     );
     const deps: SharedPinsetDeps = {
       change,
-      sightings,
+      witness,
       isExternal,
       isForeign,
       proofs: { isDue: () => true },
       copiesDefault: { min: 2, max: 3 },
       wallMs,
       event,
-      goneElsewhere: async (cids) => {
+      askPeers: async (pins) => {
+        const cids = pins.flatMap(({ spellings }) => spellings);
         world.whileAsking(cids);
-        const others = services.filter((one) => one !== service && !world.silent.has(one));
-        const isGone = (cid: string) => others.length > 0 && !others.some((one) => one.get(cid));
-        return new Set(cids.filter(isGone));
+        const answers = agents
+          .filter((one) => one.service !== service && !world.silent.has(one.service))
+          .map((one) => one.witness.answer(asked(one.service), cids, pins));
+        return peerAnswersOf(pins, await Promise.all(answers), services.length - 1);
       },
+      onWork: () => undefined,
       onRemoved: ({ cid }) => void removed.push(cid),
       onFailure: (_text, error) => {
         throw error;
       },
     };
     const shared = createSharedPinset({ ...deps, ...options.plant?.(deps) });
-    return { service, change, sightings, shared };
+    return { service, change, sightings, witness, shared };
   }
-  const agents = services.map(startAgent);
+  const agents: Agent[] = services.map(startAgent);
   const leader = () => present(agents[world.leader], 'the leader');
-  const pins = () => queries['pins.list'](bench.db, { after: null, limit: 1000 }).pins;
+  const pins = () =>
+    [
+      ...pagesAfter<PinRecord>(
+        (last) => queries['pins.list'](bench.db, { after: last?.cid ?? null, limit: 1000 }).pins,
+      ),
+    ].flat();
 
   /** `meanwhile` runs after the pinset was listed. */
   async function round(meanwhile = (): unknown => null) {
     const { service, change, sightings, shared } = leader();
-    await sightings.beginList();
+    await sightings.checkProcess();
     const signal = AbortSignal.any([]);
-    const there = await readServicePinset(service.client, signal, () => {}, sightings.note);
+    const there = await readServicePinset(service.client, signal, () => {}, sightings.recorder());
     meanwhile();
     const to = { client: service.client, node } as unknown as Target;
     const ours = pins().map(({ cid }) => cid);
-    const cids = [...new Set([...ours, ...there.ourCids(null, 1000)])];
+    const cids = [...new Set([...ours, ...there.ourCids(null, 10_000)])];
     const sizes = { total: ours.length, absent: Math.max(0, ours.length - there.size()) };
     const how = { to, record, there, cids, ...sizes, mayChange: () => true };
     const compared = await shared.compare(how);
     for (const { cid } of compared.unknown) await change.add(to, cid);
     there.close();
     return compared;
+  }
+
+  /** An agent compares the catalog's rows with its service. `meanwhile` follows each lookup. */
+  function witnessPass(at: number, meanwhile = (): unknown => null) {
+    const { witness, service } = present(agents[at], 'the agent');
+    const own = asked(service);
+    return witness.pass({ ...own, find: (cid) => own.find(cid).finally(meanwhile) });
   }
 
   /** Every service hears of every write. */
@@ -151,17 +222,22 @@ export function createSharedFleet(options: FleetOptions = {}) {
     events,
     /** The CIDs whose removal was followed. */
     removed,
+    marks,
+    /** How often the witnesses have asked their services. */
+    requests,
     round,
+    witnessPass,
     spread,
     ours: (): string[] => pins().map(({ cid }) => cid),
+    rowOf: (cid: string) => queries['clusterPins.get'](bench.db, { cids: [cid] })[0]?.row ?? null,
     held: (): number => leader().shared.held(),
     /** Pins it here, as `add` does, or changes the pin. */
     add: (cid: string, request: PinRequest = {}): void => {
       const isNew = queries['pins.get'](bench.db, { cid }) === null;
-      bench.run(pinPut(cid, { min: 1, max: 1, ...request }));
-      if (isNew) bench.run(firstAllocation(cid, ['a'], 1));
+      run(pinPut(cid, { min: 1, max: 1, ...request }));
+      if (isNew) run(firstAllocation(cid, ['a'], 1));
     },
-    remove: (cid: string): void => void bench.run({ type: 'pin.rm', cid, expectedVersion: null }),
+    remove: (cid: string): void => void run({ type: 'pin.rm', cid, expectedVersion: null }),
     /** Enough rounds for any change to reach the other side. */
     settle: async (): Promise<void> => {
       for (let i = 0; i < 4; i++) {

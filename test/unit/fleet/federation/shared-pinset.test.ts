@@ -1,25 +1,9 @@
 /** Which of the pins that a service no longer lists are removed here. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { queries } from '../../../../src/catalog/queries.ts';
 import { takeOver } from '../../../../src/wire/adoption-rows.ts';
-import { cidOf, createSharedFleet, type FleetOptions, version0Of } from './shared-fleet.ts';
-
-function open(options?: FleetOptions) {
-  const fleet = createSharedFleet(options);
-  onTestFinished(fleet.close);
-  return fleet;
-}
-
-/** A fleet with pins that were made in ipfs-cluster. */
-async function setUp(count: number, options?: FleetOptions) {
-  const fleet = open(options);
-  const cids = Array.from({ length: count }, (_, n) => cidOf(n)).sort();
-  for (const cid of cids) fleet.services[0].pin(cid);
-  await fleet.settle();
-  expect(fleet.ours()).toEqual(cids);
-  const theirs = (): string[] => fleet.services[0].list().map(({ cid }) => cid);
-  return { ...fleet, cids, first: cids[0] ?? '', theirs };
-}
+import { open, setUp } from './open-fleet.ts';
+import { cidOf, version0Of } from './shared-fleet.ts';
 
 test.each([false, true])(
   'an unpin is followed once no peer has the pin; external: %s',
@@ -237,4 +221,98 @@ test.each([
   world.wallMs += ageMs;
   await round();
   expect(queries['index.get'](bench.db, takeOver.at()) !== null).toBe(waits);
+});
+
+test.each(['here', 'there'])(
+  'a pin that was removed %s stays removed when the services forget the unpin',
+  async (where) => {
+    const { services, first, cids, ours, theirs, remove, rowOf, settle } = await setUp(2);
+    if (where === 'here') remove(first);
+    else services[0].unpin(first);
+    await settle();
+    expect([theirs(), rowOf(first)?.entries]).toEqual([cids.slice(1), []]);
+    for (const service of services) service.kill(1);
+    expect(theirs()).toContain(first);
+    await settle();
+    expect([ours(), theirs()]).toEqual([cids.slice(1), cids.slice(1)]);
+
+    services[1].pin(first);
+    await settle();
+    expect(ours()).toEqual(cids);
+  },
+);
+
+test('a pin that is removed while the leader lacks its entry stays removed', async () => {
+  const { services, first, ours, theirs, remove, round, settle } = await setUp(1);
+  services[0].kill();
+  remove(first);
+  await round();
+  await settle();
+  expect([ours(), theirs()]).toEqual([[], []]);
+});
+
+test.each([
+  ['long before', 10_000, null, false],
+  ['just before', 9000, null, true],
+  ['of its expiry', 60_000, '2100-01-01T00:00:00Z', true],
+])(
+  'whether an unseen change in ipfs-cluster outlasts a removal here: %s',
+  async (_when, earlierMs, expire_at, isKept) => {
+    const { services, world, ours, remove, settle } = open();
+    services[0].pin(cidOf(0), { expire_at });
+    await settle();
+    services[1].pin(cidOf(0), { name: 'changed' });
+    world.wallMs += earlierMs;
+    remove(cidOf(0));
+    await settle();
+    expect(ours()).toEqual(isKept ? [cidOf(0)] : []);
+  },
+);
+
+test('an unpin that is followed does not end an earlier pin that arrives later', async () => {
+  const { services, world, first, ours, round, settle } = await setUp(1);
+  world.silent.add(services[2]);
+  services[2].pin(first);
+  services[0].unpin(first);
+  services[1].hear(services[0]);
+  world.wallMs += 60_000;
+  await round();
+  await round();
+  expect(ours()).toEqual([]);
+  await settle();
+  expect(ours()).toEqual([first]);
+});
+
+test('a pin that is added again takes nothing from the entry of the removed one', async () => {
+  const { services, bench, add, remove, settle } = open();
+  services[0].pin(cidOf(0), { name: 'old', metadata: { team: 'web' } });
+  await settle();
+  remove(cidOf(0));
+  add(cidOf(0));
+  await settle();
+  const pin = queries['pins.get'](bench.db, { cid: cidOf(0) });
+  expect([pin?.name, pin?.labels, services[0].get(cidOf(0))?.name]).toEqual(['', {}, '']);
+});
+
+test('the row of a removed pin goes with its tombstone', async () => {
+  const { cids, remove, rowOf, settle } = await setUp(2, { tombstonesMax: 1 });
+  for (const cid of cids) {
+    remove(cid);
+    await settle();
+  }
+  expect(cids.map((cid) => rowOf(cid) !== null)).toEqual([false, true]);
+});
+
+test("an entry in the same second as the last one does not count as the pin's latest", async () => {
+  const { services, world, first, ours, add, round, settle, witnessPass } = await setUp(1);
+  await witnessPass(1);
+  world.tickMs = 0;
+  services[1].unpin(first);
+  add(first);
+  await round();
+  services[0].kill(1);
+  world.tickMs = 1000;
+  services[0].hear(services[1]);
+  await settle();
+  expect(ours()).toEqual([first]);
 });

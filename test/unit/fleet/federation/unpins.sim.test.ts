@@ -1,50 +1,75 @@
 /**
  * Clients pin and unpin on both sides while the services lag and forget. A pin that was added here
- * goes only if a client has removed it since.
+ * goes only if a client has removed it since, and one that was removed here does not come back.
  */
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
+import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
 import { testSeed } from '../../../seed.ts';
 import { cidOf, createSharedFleet, type FleetOptions } from './shared-fleet.ts';
 
 const histories = 150;
-const steps = 120;
+const steps = 140;
 const cids = [0, 1].map(cidOf);
+/** A pin in ipfs-cluster that is at most this much older than a removal here may outlast it. */
+const concurrentMs = 10_000;
+
+type Plants = Pick<FleetOptions, 'plant' | 'plantInWitness' | 'plantInRows'>;
 
 /** Returns the first broken rule, and the number of followed unpins. */
-async function runHistory(number: number, plant?: FleetOptions['plant']) {
+async function runHistory(number: number, plants: Plants = {}) {
   const prng = createPrng(testSeed * histories + number);
-  const isExternal = number % 4 === 0;
-  const fleet = createSharedFleet({ isExternal, ...(plant && { plant }) });
+  const fleet = createSharedFleet({ isExternal: number % 4 === 0, ...plants });
   const { services, world } = fleet;
   const acknowledged = new Set<string>();
+  const removed = new Set<string>();
+  /** When a client last pinned each CID in ipfs-cluster. */
+  const pinnedThereMs = new Map<string, number>();
+
+  function remove(cid: string): void {
+    const theirsMs = pinnedThereMs.get(cid);
+    const isOld = theirsMs !== undefined && theirsMs < world.wallMs - concurrentMs;
+    const isFinal = theirsMs === undefined || (isOld && fleet.rowOf(cid)?.entries.length);
+    if (isFinal && fleet.ours().includes(cid)) removed.add(cid);
+    fleet.remove(cid);
+    acknowledged.delete(cid);
+  }
 
   async function step(): Promise<void> {
     const cid = prng.pick(cids);
     const service = prng.pick(services);
-    const kind = prng.int(30);
+    const kind = prng.int(37);
+    // The mirror's writes may fall into one second.
+    world.tickMs = prng.chance(0.5) ? 0 : 1000;
     if (kind < 3) {
       fleet.add(cid);
       acknowledged.add(cid);
-    } else if (kind < 4) {
-      fleet.remove(cid);
-      acknowledged.delete(cid);
-    } else if (kind < 5) service.pin(cid, { name: `pin ${world.wallMs}` });
-    else if (kind < 7) {
+      removed.delete(cid);
+    } else if (kind < 5) remove(cid);
+    else if (kind < 6) {
+      world.tickMs = 1000;
+      service.pin(cid, { name: `pin ${world.wallMs}` });
+      pinnedThereMs.set(cid, world.wallMs);
+      removed.delete(cid);
+    } else if (kind < 8) {
       if (service.unpin(cid) !== null) acknowledged.delete(cid);
-    } else if (kind < 8) service.kill(prng.int(5));
-    else if (kind < 9) for (const each of services) each.kill(prng.int(5));
-    else if (kind < 10) world.leader = prng.int(3);
-    else if (kind < 11) fleet.restartAgent(prng.int(3));
-    else if (kind < 12) world.silent = new Set(prng.chance(0.5) ? [service] : []);
-    else if (kind < 16) service.hear(prng.pick(services), 1 + prng.int(4));
-    else if (kind < 19) fleet.spread();
+    } else if (kind < 9) service.kill(prng.int(5));
+    else if (kind < 10) for (const each of services) each.kill(prng.int(5));
+    else if (kind < 11) world.leader = prng.int(3);
+    else if (kind < 12) fleet.restartAgent(prng.int(3));
+    else if (kind < 13) world.silent = new Set(prng.chance(0.5) ? [service] : []);
+    else if (kind < 14) world.wallMs += 2 * concurrentMs;
+    else if (kind < 18) service.hear(prng.pick(services), 1 + prng.int(4));
+    else if (kind < 21) fleet.spread();
+    else if (kind < 26) await fleet.witnessPass(prng.int(3));
     else await fleet.round();
   }
 
   function brokenRule(): string | null {
     const lost = [...acknowledged].find((cid) => !fleet.ours().includes(cid));
-    return lost === undefined ? null : `history ${number} lost ${lost}`;
+    if (lost !== undefined) return `history ${number} lost ${lost}`;
+    const back = [...removed].find((cid) => fleet.ours().includes(cid));
+    return back === undefined ? null : `history ${number} brought ${back} back`;
   }
 
   let broken: string | null = null;
@@ -53,15 +78,18 @@ async function runHistory(number: number, plant?: FleetOptions['plant']) {
     broken = brokenRule();
   }
   world.silent.clear();
+  world.tickMs = 1000;
   await fleet.settle();
   const lacking = fleet.ours().filter((cid) => services[0].get(cid) === null).length;
+  const isLeft = [...removed].some((cid) => services[0].get(cid) !== null);
   broken ??= brokenRule();
   broken ??= lacking > fleet.held() ? `history ${number} leaves a pin out of the pinset` : null;
+  broken ??= isLeft ? `history ${number} leaves a removed pin in the pinset` : null;
   fleet.close();
   return { broken, followed: fleet.removed.length };
 }
 
-test('no acknowledged pin is lost, and ipfs-cluster gets every pin in the end', async () => {
+test('no acknowledged pin is lost, no removed one returns, and both sides agree in the end', async () => {
   let followed = 0;
   for (let number = 0; number < histories; number++) {
     const result = await runHistory(number);
@@ -71,19 +99,37 @@ test('no acknowledged pin is lost, and ipfs-cluster gets every pin in the end', 
   expect(followed).toBeGreaterThan(histories / 4);
 });
 
-const bugs: Record<string, NonNullable<FleetOptions['plant']>> = {
-  'absence counts as an unpin': () => ({ sightings: { confirm: async () => () => true } }),
-  'a listed entry counts as the latest': ({ change }) => ({
-    change: { ...change, addedFor: () => Number.MAX_SAFE_INTEGER },
-  }),
-  'a forgotten pin is not made again': ({ change }) => ({
-    change: { ...change, pinAgain: async () => null },
-  }),
+const withoutRow = (known: SharedPin): SharedPin => ({ ...known, row: null });
+
+const bugs: Record<string, Plants> = {
+  'absence counts as an unpin': {
+    plant: () => ({ witness: { confirm: async () => () => true } }),
+  },
+  'a listed entry counts as the latest': {
+    plant: ({ change }) => ({ change: { ...change, addedFor: () => Number.MAX_SAFE_INTEGER } }),
+  },
+  'a forgotten pin is not made again': {
+    plant: ({ change }) => ({ change: { ...change, pinAgain: async () => null } }),
+  },
+  "a process inherits its predecessor's evidence": {
+    plantInWitness: ({ sightings }) => ({
+      sightings: {
+        ...sightings,
+        checkProcess: async () => (await sightings.checkProcess()) && 'always the same',
+      },
+    }),
+  },
+  'a mark covers rows that are still to come': {
+    plantInWitness: ({ appliedIndex }) => ({ appliedIndex: () => appliedIndex() + 10 }),
+  },
+  'a row goes with its pin': {
+    plantInRows: (known) => (known.pin === null ? withoutRow(known) : known),
+  },
 };
 
-test.each(Object.entries(bugs))('the planted bug is caught: %s', async (_name, plant) => {
+test.each(Object.entries(bugs))('the planted bug is caught: %s', async (_name, plants) => {
   let broken: string | null = null;
-  for (let number = 0; number < histories && broken === null; number++)
-    broken = (await runHistory(number, plant)).broken;
+  for (let number = 0; number < 20 * histories && broken === null; number++)
+    broken = (await runHistory(number, plants)).broken;
   expect(broken).not.toBeNull();
 });
