@@ -1,6 +1,7 @@
-// The CPU time of resting masters with a private kubo and ipfs-cluster-service each, beside that of
-// release 0.5.0. Both run at the same time, and so meet the same noise. Each has two masters, or
-// one if there are pins.
+// The CPU time and memory of resting masters with a private kubo and ipfs-cluster-service each,
+// beside those of release 0.6.0. Both run at the same time, and so meet the same noise. Each has
+// two masters, or one if there are pins. The measurement spans a whole pause between two listings.
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -9,6 +10,7 @@ import { execa } from 'execa';
 import { CID } from 'multiformats/cid';
 import { identityIn } from '../../src/daemons/cluster/home.ts';
 import { markName } from '../../src/daemons/cluster/rest.ts';
+import { restAfterListing } from '../../src/daemons/listing-pace.ts';
 import { openUserPinFile } from '../../src/fleet/federation/user-pin-file.ts';
 import { daemonBinary } from '../../test/daemons/binaries.ts';
 import { createDaemonCluster } from '../../test/daemons/daemon-cluster.ts';
@@ -20,7 +22,7 @@ import { row } from '../harness/figures.mjs';
 import { blocksOf, seedCatalogs, seedPinTable } from '../pins/pins-seed.mjs';
 
 const types = ['ipfs', 'ipfs_cluster_service'];
-const peerRelease = '0.5.0';
+const peerRelease = '0.6.0';
 
 const create = (program, names) =>
   createDaemonCluster({
@@ -87,7 +89,15 @@ async function seed(cluster, count) {
   await seedService(join(data, 'daemons/ipfs_cluster_service/home'), blocks);
 }
 
-/** The mean of the machines, in percent of a core: of the agent, of each daemon, and of all. */
+const samplesApartMs = 5000;
+const sum = (values) => values.reduce((total, value) => total + value, 0);
+
+function residentMegabytesOf(pid) {
+  const [, kilobytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
+  return (Number(kilobytes) * 1024) / 1e6;
+}
+
+/** The means of the machines for the agent, each daemon and all: percent of a core, and MB. */
 async function measure(cluster, seconds) {
   const names = cluster.nodes.map(({ name }) => name);
   const pidsOf = (type) =>
@@ -96,11 +106,18 @@ async function measure(cluster, seconds) {
     cluster.nodes.map((node) => node.pid()),
     ...(await Promise.all(types.map(pidsOf))),
   ];
-  const sample = () =>
-    [...groups, groups.flat()].map((pids) => pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0));
-  const before = sample();
-  await wait(seconds * 1000);
-  return sample().map((after, i) => (100 * (after - before[i])) / seconds / names.length);
+  const sample = (of) => [...groups, groups.flat()].map((pids) => sum(pids.map(of)) / names.length);
+  const before = sample(cpuSecondsOf);
+  const count = Math.ceil((seconds * 1000) / samplesApartMs);
+  const sizes = [];
+  while (sizes.length < count) {
+    await wait((seconds * 1000) / count);
+    sizes.push(sample(residentMegabytesOf));
+  }
+  return sample(cpuSecondsOf).map((after, i) => ({
+    processor: (100 * (after - before[i])) / seconds,
+    memory: sum(sizes.map((size) => size[i])) / count,
+  }));
 }
 
 async function costOf(program, { count, seconds, settleMs, say }) {
@@ -119,19 +136,25 @@ async function costOf(program, { count, seconds, settleMs, say }) {
   }
 }
 
-export async function idleWithDaemons(how) {
-  const { count, seconds } = how;
+const units = { processor: '% of a core', memory: 'MB' };
+
+export async function idleWithDaemons(asked) {
+  const { count } = asked;
+  const seconds = Math.max(asked.seconds, restAfterListing(count) / 1000);
+  const how = { ...asked, seconds };
   const released = programOfCommit(releasedCommits[peerRelease]);
   const [ours, theirs] = await Promise.all([costOf(programOf(), how), costOf(released, how)]);
-  const rows = ['the agent', ...types, 'all three'].map((what, i) =>
-    row({
-      what: `processor of ${what}, ${count} pins`,
-      unit: '% of a core',
-      ours: ours[i],
-      peer: theirs[i],
-      peerName: `release ${peerRelease}`,
-      digits: 2,
-    }),
+  const rows = Object.entries(units).flatMap(([cost, unit]) =>
+    ['the agent', ...types, 'all three'].map((what, i) =>
+      row({
+        what: `${cost} of ${what}, ${count} pins`,
+        unit,
+        ours: ours[i][cost],
+        peer: theirs[i][cost],
+        peerName: `release ${peerRelease}`,
+        digits: 2,
+      }),
+    ),
   );
   return { rows, seconds, profileText: '' };
 }
