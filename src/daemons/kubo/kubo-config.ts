@@ -110,7 +110,10 @@ const diskSettings = (diskBytes: number, isStore: boolean): JsonObject => ({
   ...(isStore ? {} : { 'Datastore.StorageGCWatermark': 40 }),
 });
 
-/** By default kubo does not fsync blocks, so a power loss could take an acknowledged add. */
+/**
+ * By default kubo does not fsync blocks. A power loss could then take an acknowledged add, or leave
+ * the root of MFS empty, with which kubo does not start.
+ */
 function syncSettings({ Datastore }: KuboConfig): JsonObject {
   const synced = (_name: string, value: Json): Json =>
     isObject(value) && value.type === 'flatfs' ? { ...value, sync: true } : value;
@@ -211,7 +214,7 @@ export function wantedConfig(
     how.ours && how.diskBytes > 0 && !options.storageMax
       ? diskSettings(how.diskBytes, isStore)
       : {},
-    how.ours && isStore ? syncSettings(current) : {},
+    how.ours ? syncSettings(current) : {},
     movesSwarm ? { 'Addresses.Swarm': addresses } : {},
     options.privateNetwork ? { ...privateSettings, 'Addresses.Swarm': overTcp } : {},
     options.network === 'local'

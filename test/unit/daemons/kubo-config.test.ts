@@ -103,6 +103,16 @@ test.each<Settings>([
 const Spec = { type: 'flatfs', path: 'blocks' };
 const withSpec: KuboConfig = { ...made, Datastore: { Spec, StorageMax: '10GB' } };
 
+test.each([true, false])(
+  "only the agent's own repo syncs its blocks; is a store: %s",
+  (isStore) => {
+    const specOf = (ours: boolean) =>
+      wantedConfig(withSpec, { options: {}, ports }, { ...inTheirs, ours, isStore }).Datastore;
+    expect(specOf(true)).toMatchObject({ Spec: { ...Spec, sync: true } });
+    expect(specOf(false)).toEqual(withSpec.Datastore);
+  },
+);
+
 test("settings nested as in kubo's own config keep their neighbours, as those by path do", () => {
   const settings = {
     Datastore: { StorageMax: '50GB' },
