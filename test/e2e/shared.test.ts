@@ -1,6 +1,6 @@
 /**
  * Runs the suites in `shared/` on one cluster. A suite belongs there if it stops no node, damages
- * nothing, and does not mind the pins and names that the others leave.
+ * only its own content, and does not mind the pins and names that the others leave.
  */
 import { afterAll, beforeAll, describe } from 'vitest';
 import { cluster } from './shared/cluster.ts';
@@ -16,3 +16,4 @@ describe("kubo's files", async () => void (await import('./shared/kubo-files.ts'
 describe('share links', async () => void (await import('./shared/share-links.ts')));
 describe('proxies', async () => void (await import('./shared/proxies.ts')));
 describe('frequent versions', async () => void (await import('./shared/frequent-versions.ts')));
+describe('publishing', async () => void (await import('./shared/publish.ts')));

@@ -15,6 +15,10 @@ export const cluster = await createCluster({
       port: clusterApiPorts[names.indexOf(name)],
       proxyPort: kuboPorts[names.indexOf(name)],
     },
-    gateway: { port: gatewayPorts[names.indexOf(name)], host: '127.0.0.1' },
+    gateway: {
+      port: gatewayPorts[names.indexOf(name)],
+      host: '127.0.0.1',
+      ...(name === 'master-1' && { domain: 'localhost' }),
+    },
   }),
 });

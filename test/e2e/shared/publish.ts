@@ -11,37 +11,27 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Client, createClient } from '../../src/client/index.ts';
-import { createCluster, freePorts, until } from './cluster.ts';
-import { type Ended, jsonOf, runCommand } from './command.ts';
-import { nodeBinary } from './program.ts';
-import { storedBlocks } from './stored-blocks.ts';
+import { type Client, createClient } from '../../../src/client/index.ts';
+import { until } from '../cluster.ts';
+import { type Ended, jsonOf, runCommand } from '../command.ts';
+import { nodeBinary } from '../program.ts';
+import { storedBlocks } from '../stored-blocks.ts';
+import { cluster, gatewayPorts, names } from './cluster.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
-const names = ['master-1', 'worker-1'];
-const [port] = await freePorts(1);
-const gateway = { port, host: '127.0.0.1', domain: 'localhost' };
-const cluster = await createCluster({
-  names,
-  configOf: (name) => (name === 'master-1' ? { gateway } : {}),
-});
+const [port] = gatewayPorts;
 const { url, data } = cluster.node('master-1');
 const env = { XDG_CACHE_HOME: cluster.dir };
 let client: Client;
 
 beforeAll(async () => {
-  cluster.startAll();
-  await cluster.leader();
   client = createClient({ urls: [url], token: cluster.token('master-1') });
   const named = ['sync', folderOf('first', { a: 'a' }), 'first', '--wait'];
   // A name can be made once the leader knows the release of each member.
   const isMade = async (): Promise<true | null> => (await run(...named)).exit === 0 || null;
   await until('the first name is made', isMade, { deadlineMs: deadline.timeout });
 });
-afterAll(async () => {
-  await client.close();
-  await cluster.stop();
-});
+afterAll(() => client.close());
 
 const run = (...words: string[]): Promise<Ended> =>
   runCommand(cluster.program, [...words, '--data', data], { env });
@@ -77,17 +67,17 @@ async function visit(labels: string, path = ''): Promise<string | number | undef
 
 test('visitors see each synced version, and the one beyond --keep is released', async () => {
   const sync = (page: string, ...flags: string[]): Promise<string> =>
-    cidAfter('sync', folderOf('blog', { 'index.html': page }), 'blog', '--wait', ...flags);
+    cidAfter('sync', folderOf('journal', { 'index.html': page }), 'journal', '--wait', ...flags);
   const first = await sync('one', '--public', '--keep', '2');
-  expect(await visit('blog')).toBe('one');
+  expect(await visit('journal')).toBe('one');
   const second = await sync('two');
-  expect([await visit('blog'), await visit(`${first}.ipfs`)]).toEqual(['two', 404]);
+  expect([await visit('journal'), await visit(`${first}.ipfs`)]).toEqual(['two', 404]);
   const third = await sync('three');
   const pinned = async (): Promise<string[]> =>
-    (await client.listPins({ name: 'blog' })).pins.map(({ cid }) => cid).sort();
+    (await client.listPins({ name: 'journal' })).pins.map(({ cid }) => cid).sort();
   await expect.poll(pinned, deadline).toEqual([second, third].sort());
-  await cli('name', 'rollback', 'blog');
-  expect(await visit('blog')).toBe('two');
+  await cli('name', 'rollback', 'journal');
+  expect(await visit('journal')).toBe('two');
 });
 
 test("an earlier version's files are private, unless the name opts to serve them", async () => {
