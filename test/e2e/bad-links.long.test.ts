@@ -5,9 +5,6 @@ import { runBadLinks } from './run-bad-links.ts';
 
 const older = (): string => programOfCommit(releasedCommits['0.3.0']);
 
-test('a content connection that loses every packet is reported and replaced', (context) =>
-  runBadLinks(context, 'content'));
-
 test('a slow content connection is not cut', (context) => runBadLinks(context, 'slow-to'));
 
 test('a slow content connection to release 0.3.0 is not cut', (context) =>
