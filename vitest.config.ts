@@ -72,6 +72,16 @@ const waiting = [
   'fleet/federation/federation',
   'fleet/federation/mirror',
 ].map((name) => join('test/unit', `${name}.integration.test.ts`));
+/** The same for these tests with agents. They wait for grace times, rounds and timeouts. */
+const waitingAgents = [
+  'e2e/operations-by-states',
+  'e2e/last-states',
+  'e2e/dropped-packets',
+  'e2e/lotus-renewal',
+  'daemons/one-pinset',
+  'daemons/held-removals',
+  'daemons/troubles',
+].map((name) => join('test', `${name}.test.ts`));
 const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 
 /**
@@ -93,6 +103,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['modules-long', /^test\/unit\/.*\.long\.test\.ts$/, slowModules],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
+  ['agents-waiting', (file) => waitingAgents.includes(file), { ...agents, maxWorkers: 4 }],
   ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],
   ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
@@ -125,7 +136,9 @@ const filesByProject = Map.groupBy(
 
 /** The projects of one family share their workers, so that none idles between them. */
 const familyOf = (name: string): string =>
-  /^(unit|integration(?!-waiting))/.exec(name)?.[0] ?? name;
+  ['e2e', 'daemons', 'upgrade'].includes(name)
+    ? 'agents'
+    : (/^(unit|integration(?!-waiting))/.exec(name)?.[0] ?? name);
 const families = projects.map(([name]) => familyOf(name));
 
 /**
@@ -133,28 +146,27 @@ const families = projects.map(([name]) => familyOf(name));
  * times of an earlier run, vitest would go by the sizes of the files.
  */
 const slowest = [
-  'e2e/operations-by-states',
-  'e2e/disk-sweep',
-  'e2e/edits',
-  'e2e/busy-buckets',
-  'e2e/last-states',
-  'e2e/twins',
-  'e2e/content',
-  'e2e/backup',
-  'e2e/backup-names',
-  'e2e/first-steps',
-  'e2e/dropped-packets',
-  'e2e/kills',
-  'e2e/many-pins',
-  'e2e/shared',
-  'upgrade/sharing',
   'formats/agent',
-  'upgrade/rolling',
-  'upgrade/names',
-  'upgrade/dropped-packets',
+  'e2e/operations-by-states',
+  'e2e/last-states',
+  'daemons/one-pinset',
+  'e2e/dropped-packets',
+  'e2e/busy-buckets',
+  'e2e/disk-sweep',
+  'e2e/shared',
   'daemons/dashboard',
+  'daemons/forgotten-pins',
+  'e2e/copies',
+  'e2e/content',
+  'upgrade/rolling',
+  'e2e/placement',
+  'e2e/bad-disk',
+  'e2e/twins',
   'daemons/files-page',
   'daemons/engine-collection',
+  'e2e/backup-abandoned',
+  'daemons/mirror-rules',
+  'e2e/edit-faults',
   'sim/replication',
   'conformance/content.integration',
   'formats/formats.integration',

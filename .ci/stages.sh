@@ -7,6 +7,10 @@ export NO_COLOR=1
 names=()
 # The stages that run when none is named; empty: all.
 default_stages=()
+# The stages after whose failure no other one runs.
+vital_stages=(setup)
+# Each stage of the last run has a line here: its name, its result and its seconds.
+times_file=.cache/stage-times/$(basename "$0").tsv
 declare -A descriptions commands
 
 # stage NAME DESCRIPTION COMMAND: declares a stage. COMMAND is shell code; it runs with `set -e`.
@@ -44,13 +48,6 @@ stage setup 'system packages, npm packages and the bundle; always runs first' '
   install_system_packages
   node scripts/setup.mjs --build'
 
-# Both scripts have this stage. The builds come first, so that test files don't race to make them.
-upgrade_description='clusters, data folders and backups of each release work with this build'
-upgrade_command='
-  scripts/install-daemons --no-path
-  node test/upgrade/build-releases.ts
-  vitest run --project upgrade'
-
 # Log lines that are shown for a stage that passed.
 summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|left out:|\|) |^ +Tests '
 # Log lines that name a failure. They are repeated at the end of the output.
@@ -71,7 +68,7 @@ list_stages() {
 
 # run_stage NAME: runs one stage with its output in a log, and prints its result and time.
 run_stage() {
-  local name=$1 log=$logs/$1.log start=$SECONDS code
+  local name=$1 log=$logs/$1.log start=$SECONDS code result
   # Not part of a condition: there, bash would ignore `set -e`.
   (
     set -e
@@ -79,14 +76,17 @@ run_stage() {
   ) >"$log" 2>&1 </dev/null
   code=$?
   if [ -e "$logs/$name.skipped" ]; then
+    result=skipped
     skipped+=("$name")
     echo "SKIPPED $name: $(cat "$logs/$name.skipped")"
   elif [ "$code" -eq 0 ]; then
+    result=passed
     passed=$((passed + 1))
     echo "ok      $name ($((SECONDS - start)) s)"
     grep -aE "$summary_lines" "$log" | sed 's/^ */          /'
     file_times "$log"
   else
+    result=failed
     failed=$((failed + 1))
     echo "FAILED  $name ($((SECONDS - start)) s)"
     tail -n 150 "$log"
@@ -94,13 +94,15 @@ run_stage() {
       echo "FAILED  $name; its whole output is in $log"
       grep -aE "$failure_lines" "$log" | cut -c 1-160 | tail -n 8
     } >>"$logs/failures"
+    [[ " ${vital_stages[*]} " != *" $name "* ]] || stopped_by=$name
   fi
+  printf '%s\t%s\t%s\n' "$name" "$result" $((SECONDS - start)) >>"$times_file"
 }
 
 # run_stages [--list | STAGE...]: runs the named or the default stages, one at a time. The last line
 # of the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
 run_stages() {
-  local name logs passed=0 failed=0 skipped=()
+  local name logs passed=0 failed=0 skipped=() stopped_by=''
   if [ "${1:-}" = --list ]; then
     list_stages
     exit 0
@@ -114,13 +116,17 @@ run_stages() {
   [ $# -gt 0 ] || set -- "${names[@]}"
 
   logs=$(mktemp -d -t bellwether-ci-XXXXXX)
+  mkdir -p "$(dirname "$times_file")"
+  : >"$times_file"
   run_stage setup
-  if [ "$failed" -eq 0 ]; then
-    export PATH="$PWD/node_modules/.bin:$PATH"
-    for name in "$@"; do [ "$name" = setup ] || run_stage "$name"; done
-  fi
+  export PATH="$PWD/node_modules/.bin:$PATH"
+  for name in "$@"; do
+    [ -z "$stopped_by" ] || break
+    [ "$name" = setup ] || run_stage "$name"
+  done
 
   if [ "$failed" -eq 0 ]; then rm -rf "$logs"; else cat "$logs/failures"; fi
+  [ -z "$stopped_by" ] || echo "no stage ran after $stopped_by"
   [ ${#skipped[@]} -eq 0 ] || echo "skipped: ${skipped[*]}"
   echo "total $((SECONDS / 60)) min $((SECONDS % 60)) s"
   echo "$passed passed, $failed failed"
