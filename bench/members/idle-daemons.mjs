@@ -8,10 +8,12 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { CarWriter } from '@ipld/car';
 import { execa } from 'execa';
 import { CID } from 'multiformats/cid';
+import { createClient } from '../../src/client/index.ts';
 import { identityIn } from '../../src/daemons/cluster/home.ts';
 import { markName } from '../../src/daemons/cluster/rest.ts';
 import { restAfterListing } from '../../src/daemons/listing-pace.ts';
 import { openUserPinFile } from '../../src/fleet/federation/user-pin-file.ts';
+import { pagesOf } from '../../src/system/pages.ts';
 import { daemonBinary } from '../../test/daemons/binaries.ts';
 import { createDaemonCluster } from '../../test/daemons/daemon-cluster.ts';
 import { until } from '../../test/e2e/cluster.ts';
@@ -24,10 +26,11 @@ import { blocksOf, seedCatalogs, seedPinTable } from '../pins/pins-seed.mjs';
 const types = ['ipfs', 'ipfs_cluster_service'];
 const peerRelease = '0.6.0';
 
-const create = (program, names) =>
+const create = (program, names, programNow) =>
   createDaemonCluster({
     names,
     program,
+    programOf: programNow,
     logLevel: 'info',
     workersMayLead: true,
     engine: 'ipfs-cluster',
@@ -120,12 +123,32 @@ async function measure(cluster, seconds) {
   }));
 }
 
-async function costOf(program, { count, seconds, settleMs, say }) {
-  const cluster = await create(program, count > 0 ? ['master-1'] : ['master-1', 'master-2']);
+/** Waits until the only agent has recorded that both sides have all pins. */
+async function shared(cluster, count) {
+  const [{ name, url }] = cluster.nodes;
+  const client = createClient({ urls: url, token: cluster.token(name) });
+  const read = (after) => client.listAdoptedPins({ limit: 1000, ...(after && { after }) });
+  const isDone = async () => {
+    const pages = await Array.fromAsync(pagesOf(read));
+    return sum(pages.map(({ cids }) => cids.length)) === count || null;
+  };
+  await until(`${count} shared pins`, isDone, { deadlineMs: 1_800_000, everyMs: 5000 });
+  await client.close();
+}
+
+/** The release takes the seeded pins in, for both. This build would write each entry anew. */
+async function costOf(program, released, { count, seconds, settleMs, say }) {
+  let running = count > 0 ? released : program;
+  const names = count > 0 ? ['master-1'] : ['master-1', 'master-2'];
+  const cluster = await create(program, names, () => running);
   try {
     await start(cluster, 0);
     if (count > 0) {
       await seed(cluster, count);
+      await start(cluster, count);
+      await shared(cluster, count);
+      await cluster.signal(names[0], 'SIGTERM');
+      running = program;
       await start(cluster, count);
     }
     say(`${program} rests; after ${settleMs / 1000} s, ${seconds} s are measured`);
@@ -143,7 +166,10 @@ export async function idleWithDaemons(asked) {
   const seconds = Math.max(asked.seconds, restAfterListing(count) / 1000);
   const how = { ...asked, seconds };
   const released = programOfCommit(releasedCommits[peerRelease]);
-  const [ours, theirs] = await Promise.all([costOf(programOf(), how), costOf(released, how)]);
+  const [ours, theirs] = await Promise.all([
+    costOf(programOf(), released, how),
+    costOf(released, released, how),
+  ]);
   const rows = Object.entries(units).flatMap(([cost, unit]) =>
     ['the agent', ...types, 'all three'].map((what, i) =>
       row({
