@@ -17,7 +17,7 @@ import { givenLabel } from '../../catalog/given-cid.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RecordedPin } from '../../wire/federation-message.ts';
 
-/** How far the clock of an ipfs-cluster peer may be behind the leader's. */
+/** How far the clock of an ipfs-cluster peer may differ from the leader's. */
 const clockErrorMs: Ms = 10_000;
 
 /** Whether the pin was made after the row, so that the row speaks of an earlier one. */
@@ -53,9 +53,9 @@ export const wasShared = (known: SharedPin, nowMs: Ms): boolean =>
   !isNewer(known) &&
   (known.pin.expiresAtMs ?? Infinity) > nowMs;
 
-/** Whether an unpin in ipfs-cluster would end our pin. */
+/** Whether an unpin in ipfs-cluster would end our pin. Their expiry of it is no unpin. */
 export const followsRemoval = (known: SharedPin, nowMs: Ms): boolean =>
-  wasShared(known, nowMs) && !known.isNeeded && hasLatestEntry(known);
+  wasShared(known, nowMs + clockErrorMs) && !known.isNeeded && hasLatestEntry(known);
 
 /** The CIDs under which they have listed the pin. */
 export const spellingsOf = ({ cid, row, pin }: SharedPin): string[] =>

@@ -112,6 +112,18 @@ test('an entry that expires does not end a pin that was prolonged here', async (
   expect([ours(), services[0].get(cidOf(0))?.expire_at]).toEqual([[cidOf(0)], null]);
 });
 
+test("a peer whose clock is ahead does not end a pin before the leader's does", async () => {
+  const { services, world, add, ours, round, settle, spread } = open();
+  const expiresAtMs = world.wallMs + 100_000;
+  add(cidOf(0), { expiresAtMs });
+  await settle();
+  world.wallMs = expiresAtMs - 10_000;
+  services[1].unpin(cidOf(0));
+  spread();
+  await round();
+  expect(ours()).toEqual([cidOf(0)]);
+});
+
 test.each([
   ['were killed', true],
   ["can't be told apart", false],
