@@ -13,9 +13,8 @@ import {
   getJson,
   until,
 } from '../e2e/cluster.ts';
+import { localDaemons, portsPerNode } from '../e2e/engine.ts';
 import { daemonsFolder } from './binaries.ts';
-
-const portsPerNode = 9;
 
 export interface DaemonCluster extends Cluster {
   daemons(name: string): Promise<DaemonView[]>;
@@ -40,18 +39,12 @@ export interface DaemonClusterOptions extends Pick<ClusterOptions, 'bare' | 'env
   readonly daemonsOf?: (name: string) => Readonly<Record<string, unknown>>;
 }
 
-function daemonsConfig(ports: readonly number[]) {
-  const [rpc, gateway, swarm, api, proxy, cluster, pinning, follow, followSwarm] = ports;
-  const kubo = { mode: 'managed', network: 'local', ports: { rpc, gateway, swarm } };
-  return {
-    coolDownMs: 20_000,
-    unresponsiveMs: 5000,
-    checkMs: 500,
-    ipfs: kubo,
-    ipfs_cluster_service: { mode: 'by-role', ports: { api, proxy, cluster, pinning } },
-    ipfs_cluster_follow: { mode: 'by-role', ports: { api: follow, cluster: followSwarm } },
-  };
-}
+const daemonsConfig = (ports: readonly number[]) => ({
+  coolDownMs: 20_000,
+  unresponsiveMs: 5000,
+  checkMs: 500,
+  ...localDaemons(ports),
+});
 
 export async function createDaemonCluster(options: DaemonClusterOptions): Promise<DaemonCluster> {
   const { names, workersMayLead, engine } = options;

@@ -145,7 +145,8 @@ if (runsWholeTables)
     const { snapshot } = await backUp();
     await put(node, '@docs/unsaved');
     await cluster.signal(node, 'SIGTERM');
-    rmSync(join(data, 'content'), { recursive: true });
+    for (const store of ['content', 'daemons'])
+      rmSync(join(data, store), { recursive: true, force: true });
     await startAlone(node);
     expect((await run(node, 'backup', '--to', target)).exit).toBe(9);
     expect(await run(node, 'backup', 'verify', ...from)).toMatchObject({

@@ -22,6 +22,7 @@ import { present } from '../../src/base/assert.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { getJson, until } from './ask.ts';
+import { killTestedDaemons, withTestedEngine } from './engine.ts';
 import { freePorts } from './ports.ts';
 import { nodeBinary, programIn } from './program.ts';
 import { onSmallDisk, pathInside } from './small-disk.ts';
@@ -184,13 +185,16 @@ async function placesOnLoopback(dir: string, names: readonly string[]): Promise<
 }
 
 /** Also writes the node's configuration. */
-function makeNode(
+async function makeNode(
   options: ClusterOptions,
   { dir, name, place, first }: { dir: string; name: string; place: Place; first: Place },
-): Process {
+): Promise<Process> {
   const { timing = {}, log = {}, daemons = {}, configOf, logLevel = 'debug' } = options;
   const config = join(dir, `${name}.yaml`);
-  writeFileSync(config, JSON.stringify({ timing, log, daemons, ...configOf?.(name) }));
+  writeFileSync(
+    config,
+    JSON.stringify(await withTestedEngine({ timing, log, daemons, ...configOf?.(name) })),
+  );
   const { host, httpPort, meshPort, data } = place;
   const role = roleOf(name);
   const seed = `${options.seedHost ?? options.meshHost ?? first.host}:${first.meshPort}`;
@@ -223,10 +227,11 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'bellwether-e2e-'));
   const program = options.program ?? programIn(dir);
   const places = options.places ?? (await placesOnLoopback(dir, options.names));
-  const processes = options.names.map((name, i) => {
+  const processes: Process[] = [];
+  for (const [i, name] of options.names.entries()) {
     const place = present(places[i], `the place of ${name}`);
-    return makeNode(options, { dir, name, place, first: places[0] ?? place });
-  });
+    processes.push(await makeNode(options, { dir, name, place, first: places[0] ?? place }));
+  }
 
   // Certified beforehand by the library that `init` uses, so that all start at the same time.
   const certified = processes
@@ -274,6 +279,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     const gone = ends ? once(child, 'exit') : null;
     child.kill(which);
     await gone;
+    if (which === 'SIGKILL') await killTestedDaemons(find(name).data);
   }
 
   /** Beyond loopback the status needs the token, which a node writes at its first start. */
@@ -344,6 +350,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
           await gone;
         }),
       );
+      for (const { data } of processes) await killTestedDaemons(data);
       // The child processes of a killed agent may write for another moment.
       if (process.env.BELLWETHER_KEEP === undefined)
         await rm(dir, { recursive: true, force: true, maxRetries: 10 });

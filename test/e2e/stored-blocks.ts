@@ -9,6 +9,7 @@ import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { code as dagPbCode, decode } from '@ipld/dag-pb';
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
+import { testedEngine } from './engine.ts';
 
 /** A CID, or the key under which the embedded store keeps its block. */
 type Name = CID | string;
@@ -115,7 +116,10 @@ export function embeddedBlocks(dir: string) {
 }
 
 /** The store of the node with the data folder `data`. */
-export function storedBlocks(data: string, engine: 'embedded' | 'kubo' = 'embedded'): StoredBlocks {
+export function storedBlocks(
+  data: string,
+  engine: typeof testedEngine = testedEngine,
+): StoredBlocks {
   if (engine === 'embedded') return embeddedBlocks(join(data, 'content'));
   const folder = join(data, 'daemons/ipfs/home/blocks');
   return blocksIn(null, (key) => join(folder, key.slice(-3, -1), `${key.slice(1)}.data`));
