@@ -130,9 +130,8 @@ export function createWitness(deps: WitnessDeps): Witness {
 
   async function confirm(): Promise<(pin: RecordedPin) => boolean> {
     const process = await sightings.checkProcess();
-    if (process === null) return () => false;
-    const mark = markFor(process);
-    return (pin) => isSighted(pin) || covers(mark, pin);
+    const mark = process === null ? null : markFor(process);
+    return (pin) => mark !== null && (isSighted(pin) || covers(mark, pin));
   }
 
   return {

@@ -309,6 +309,29 @@ test.each([
   expect(kubo.has('x')).toBe(isKept);
 });
 
+test('a removal that the peer was about to carry out is looked at again after its next start', async () => {
+  const { kubo, now, from, pins, remove } = await afterForgetting();
+  remove(1000);
+  now.state = 'pinned';
+  await pins.reconcile(from);
+  now.state = 'unpinned';
+  await pins.beforeStart(from, true);
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(false);
+});
+
+test("a user's pin that follows the peer's removal survives a repeat of that", async () => {
+  const { kubo, now, from, pins, remove, cluster } = await afterForgetting();
+  remove(1000);
+  now.state = 'pinned';
+  await pins.reconcile(from);
+  now.state = 'unpinned';
+  await pins.beforeChange(from, 'x');
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(true);
+});
+
 type Forgetting = Awaited<ReturnType<typeof afterForgetting>>;
 
 test.each<[string, (forgetting: Forgetting) => unknown]>([

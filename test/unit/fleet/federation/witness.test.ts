@@ -85,6 +85,21 @@ test('a service whose process is unknown gets no mark, and is not asked', async 
   expect([marks.size, requests]).toEqual([0, { find: 0, each: 0 }]);
 });
 
+test('the leader asks for no entry that its mirror has seen', async () => {
+  const { witnessPass, requests } = await setUp(2);
+  expect(await witnessPass(0)).toEqual({ examined: 2, unlisted: 0 });
+  expect(requests).toEqual({ find: 0, each: 0 });
+});
+
+test('a mark is no evidence while the process is unknown', async () => {
+  const { services, world, first, cids, ours, settle, witnessPass } = await setUp(2);
+  await witnessPass(0);
+  world.knowsProcesses = false;
+  services[0].unpin(first);
+  await settle();
+  expect(ours()).toEqual(cids);
+});
+
 test('a large pinset is listed once, and a resting one costs no request', async () => {
   const { witnessPass, requests } = await setUp(1010);
   expect(await witnessPass(1)).toEqual({ examined: 1010, unlisted: 0 });
