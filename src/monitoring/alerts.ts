@@ -86,6 +86,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   let hasOutcome = false;
   let lastKnown = { alerts: [] as readonly Alert[], wallAheadMs: 0 };
   let announced = new Map<string, Alert>();
+  /** The committed alerts that were announced as resolved before a leader has resolved them. */
+  let endedIds = new Set<string>();
 
   const silenced = (alert: StoredAlert): boolean =>
     isSilenced(alert, rows.now().silences.silences, clock.wallMs());
@@ -159,13 +161,17 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       (alert) => alert.state === 'pending' && conditions.get(alertKeyOf(alert))?.detail === null,
     );
     lastKnown = { alerts: [...all, ...unknown], wallAheadMs: wallAheadMs() };
-    const firing = all.filter(({ state }) => state === 'firing');
+    const hasEnded = (alert: Alert): boolean =>
+      endedIds.has(alert.id) && !conditions.has(alertKeyOf(alert));
+    const firing = all.filter((alert) => alert.state === 'firing' && !hasEnded(alert));
     const before = announced;
     announced = new Map(firing.map((alert) => [alertKeyOf(alert), alert]));
     for (const [key, { rule, node, severity, detail }] of announced)
       if (!before.has(key)) event('alert-firing', { rule, node, severity, detail });
     for (const [key, { rule, node }] of before)
       if (!announced.has(key)) event('alert-resolved', { rule, node });
+    const open = rows.now().alerts.alerts.filter(({ resolvedMs }) => resolvedMs === null);
+    endedIds = new Set(open.filter((one) => !announced.has(alertKeyOf(one))).map(alertIdOf));
   }
 
   /** Whether this node acts, and has read everything that earlier leaders committed. */

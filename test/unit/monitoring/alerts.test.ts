@@ -256,3 +256,13 @@ test('a refused recipient is shown, and only one that was put off is tried again
   await world.run(200, failed);
   expect(world.mailed).toEqual(['well', 'busy']);
 });
+
+test('an alert that ends without a leader does not fire again when one is back', async () => {
+  const world = createWorld();
+  await world.run(40, failed);
+  world.leader = null;
+  await world.run(2, { ...factsWith(), leaderless: 'no-quorum' });
+  Object.assign(world, { leader: 'c', term: 2 });
+  await world.run(5, factsWith());
+  expect(world.events).toEqual(['alert-firing', 'alert-resolved']);
+});
