@@ -132,6 +132,8 @@ export interface DaemonAdapter {
   classify(exit: Exit): Cause | null;
   /** The damage in its folder that caused an exit, with the remedy; null if none is known. */
   damageIn?(exit: Exit): string | null;
+  /** The file that a running daemon holds locked. */
+  lockFile?(context: Pick<DaemonContext, 'folder' | 'options'>): string;
   /** API sockets that a killed daemon leaves behind. */
   sockets(context: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
 }

@@ -126,6 +126,12 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     next: nextOptions,
     folder,
     binary: ({ binary }) => findBinary(binaries(), binary, env),
+    awaitedLock: () => {
+      const { state, lastFailure } = supervisor.view(nowMs());
+      const waits = state === 'cooling-down' || state === 'crash-loop';
+      if (!waits || lastFailure?.cause !== 'repo-locked') return null;
+      return adapter.lockFile?.({ folder, options }) ?? null;
+    },
     onCauseGone: () => post({ type: 'cause-gone' }),
   });
   let ignored: readonly string[] = [];
@@ -174,9 +180,10 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   function execute(action: SuperviseAction): void {
     if (action.type === 'tell') emitReport(action.fact);
     else if (action.type === 'start')
-      start().catch((thrown: unknown) =>
-        post({ type: 'start-failed', ...daemonFailureOf(thrown) }),
-      );
+      start().catch((thrown: unknown) => {
+        conditions.follow(null);
+        post({ type: 'start-failed', ...daemonFailureOf(thrown) });
+      });
     else
       end(action.reason).catch((thrown: unknown) =>
         deps.onFailure(`${title} could not be stopped`, thrown),

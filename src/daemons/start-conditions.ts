@@ -1,6 +1,7 @@
 /**
- * What a daemon's start depends on: its options, its program file and room on its disk. A change
- * means a pending restart for a daemon that runs, and a new chance for one that has failed.
+ * What a daemon's start depends on: its options, its program file, room on its disk and the lock on
+ * its folder. A change means a pending restart for a daemon that runs, and a new chance for one
+ * that has failed.
  */
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -9,6 +10,7 @@ import { freeBytesOf } from '../system/disk-space.ts';
 import { fileStamp } from '../system/file-stamp.ts';
 import { outdatedEverywhere, type Remarks } from './api.ts';
 import type { NextOptions } from './edited-options.ts';
+import { isHeld } from './lock-file.ts';
 import type { DaemonOptions } from './options.ts';
 import type { ProcessNote } from './process.ts';
 
@@ -54,6 +56,8 @@ export interface ConditionsDeps {
   readonly folder: string;
   /** The program that a start would run. Throws if there is none. */
   readonly binary: (options: DaemonOptions) => string;
+  /** The daemon's lock file, while it waits after a start that found it locked; otherwise null. */
+  readonly awaitedLock: () => string | null;
   readonly onCauseGone: () => void;
 }
 
@@ -72,6 +76,7 @@ export function watchStartConditions(deps: ConditionsDeps): StartConditions {
   let running: ProcessNote | null = null;
   let remarks: Remarks = { problems: [] };
   let whileDown: { readonly stamp: string | null; readonly hasRoom: boolean } | null = null;
+  let wasLocked = false;
   let dueMs: Ms = Number.NEGATIVE_INFINITY;
 
   const editedIn = (options: DaemonOptions): string[] =>
@@ -89,7 +94,21 @@ export function watchStartConditions(deps: ConditionsDeps): StartConditions {
     remarks = { ...remarks, pendingRestart };
   }
 
+  /** A lock that is never seen held proves nothing, and would end every cool-down. */
+  function isLockReleased(): boolean {
+    const lock = deps.awaitedLock();
+    const before = wasLocked;
+    try {
+      wasLocked = lock !== null && isHeld(lock);
+    } catch {
+      // The next start reports a file that can't be opened.
+      return false;
+    }
+    return lock !== null && before && !wasLocked;
+  }
+
   async function lookForCure(): Promise<void> {
+    if (isLockReleased()) return deps.onCauseGone();
     const { options } = await deps.next();
     if (editedIn(options).length > 0) return deps.onCauseGone();
     const stamp = await Promise.resolve(options)

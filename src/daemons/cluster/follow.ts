@@ -269,6 +269,8 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     check,
     shutdown: null,
     classify: classifyCluster,
+    // A follower takes no lock of its own, but its datastore does.
+    lockFile: (context) => join(homeOf(context, nameFor(context)), 'pebble', 'LOCK'),
     sockets: (context) => [socketIn(homeOf(context, nameFor(context)))],
   };
 }

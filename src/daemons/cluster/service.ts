@@ -146,6 +146,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
       }),
     shutdown: null,
     classify: classifyCluster,
+    lockFile: ({ folder }) => join(folder, 'cluster.lock'),
     sockets: ({ folder }) => [socketIn(folder)],
   };
 }

@@ -7,13 +7,11 @@
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { asAgentError, errorText, systemCode } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
-import { sqliteCode } from '../../system/sqlite.ts';
 import { repositoryLost } from '../../wire/daemon-repository.ts';
 import type { Role } from '../../wire/member.ts';
 import {
@@ -26,6 +24,7 @@ import { managedEndpoint, refusalFinding } from '../authorization.ts';
 import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { firstUrl } from '../listen-address.ts';
+import { isHeld } from '../lock-file.ts';
 import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
@@ -103,25 +102,6 @@ export async function setSwarmKey(folder: string, cluster: string, wanted: boole
 export const hasOldKey = (folder: string, cluster: string): boolean =>
   textIn(join(folder, 'swarm.key')) !== cluster.trim();
 
-const sqliteBusy = 5;
-const sqliteNoDatabase = 26;
-
-/** SQLite begins to read by asking for the same kind of lock (fcntl) that kubo holds. */
-function isHeld(lock: string): boolean {
-  const file = new DatabaseSync(lock, { readOnly: true });
-  try {
-    file.prepare('SELECT count(*) FROM sqlite_schema').get();
-    return false;
-  } catch (thrown) {
-    const code = sqliteCode(thrown);
-    if (code === sqliteBusy) return true;
-    if (code === sqliteNoDatabase) return false; // it got the lock; the file is not a database
-    throw thrown;
-  } finally {
-    file.close();
-  }
-}
-
 /**
  * Removes stale `files` from a repo unless its lock is held. The repo may be shared with another
  * container or user, where pids and /proc prove nothing, so the kernel's lock is tested directly.
@@ -133,7 +113,7 @@ export async function removeStale(
   files: readonly string[],
   openers: typeof openersOf = openersOf,
 ): Promise<void> {
-  if (existsSync(lock) && isHeld(lock)) {
+  if (isHeld(lock)) {
     const [owner] = await openers(realpathSync(lock));
     const who =
       owner === undefined
@@ -420,6 +400,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
       knownTexts.find(([pattern]) => pattern.test(logTail))?.[1] ??
       null,
     damageIn,
+    lockFile: ({ folder }) => join(folder, 'repo.lock'),
     sockets: ({ folder }) => [join(folder, 'api')],
   };
 }

@@ -108,6 +108,7 @@ export function createLotus(): DaemonAdapter & BinaryChoice {
     check,
     shutdown: null,
     classify: ({ logTail }) => knownTexts.find(([pattern]) => pattern.test(logTail))?.[1] ?? null,
+    lockFile: ({ folder }) => join(folder, 'repo.lock'),
     sockets: () => [],
   };
 }

@@ -4,8 +4,9 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { removeStale } from '../../../src/daemons/kubo/kubo.ts';
+import { watchStartConditions } from '../../../src/daemons/start-conditions.ts';
 import { needs } from '../../machine.ts';
 
 let folder: string;
@@ -69,4 +70,25 @@ test('the lock of a daemon in another container counts, although nobody here has
     message: expect.stringContaining('another container'),
   });
   expect([existsSync(lock()), existsSync(api())]).toEqual([true, true]);
+});
+
+test('a daemon that waits for the lock gets one new chance when its owner ends', async () => {
+  const onCauseGone = vi.fn();
+  const watch = watchStartConditions({
+    options: () => ({}),
+    next: async () => ({ options: {}, withheld: [] }),
+    folder,
+    binary: () => process.execPath,
+    awaitedLock: lock,
+    onCauseGone,
+  });
+  await watch.look(0);
+  await hold();
+  await watch.look(5000);
+  await watch.look(10_000);
+  expect(onCauseGone).not.toHaveBeenCalled();
+  await endOwner();
+  await watch.look(15_000);
+  await watch.look(20_000);
+  expect(onCauseGone).toHaveBeenCalledOnce();
 });

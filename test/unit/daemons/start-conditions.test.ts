@@ -18,6 +18,7 @@ test('a change is a new chance, or else a pending restart', async ({ onTestFinis
     next: async () => ({ options: edited, withheld: [] }),
     folder,
     binary: () => path,
+    awaitedLock: () => null,
     onCauseGone,
   });
   await watch.look(0);
