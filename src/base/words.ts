@@ -22,6 +22,15 @@ export function spanOf(ms: Ms, round: (value: number) => number = Math.floor): s
   return minutes < 2880 ? `${round(minutes / 60)} h` : `${round(minutes / 1440)} days`;
 }
 
+/** Shortens a message to `max` characters. It ends after a whole word, with an ellipsis. */
+export function clipped(text: string, max: number): string {
+  if (text.length <= max) return text;
+  const wordsEnd = text.lastIndexOf(' ', max - 2);
+  // Dropping a very long word, such as a URL, would leave too little.
+  if (wordsEnd < max / 2) return `${text.slice(0, max - 1).toWellFormed()}…`;
+  return `${text.slice(0, wordsEnd)} …`;
+}
+
 export const shortCid = (cid: string): string =>
   cid.length > 20 ? `${cid.slice(0, 9)}…${cid.slice(-7)}` : cid;
 

@@ -9,6 +9,7 @@ import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { createPrng } from '../base/prng.ts';
+import { clipped } from '../base/words.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import { handfulSize } from '../mesh/neighbours.ts';
 import type { Node } from '../node/node.ts';
@@ -35,7 +36,7 @@ import { type Grading, healthyGradeFrom, regrade } from './rules/grade.ts';
 import { createLagWatch } from './rules/log-lag.ts';
 import { agentComponent, machineComponent } from './rules/machine-score.ts';
 import { meshComponent } from './rules/mesh-score.ts';
-import { createPublishSchedule } from './rules/publish-schedule.ts';
+import { createPublishSchedule, type Graded } from './rules/publish-schedule.ts';
 import { createRecordTable } from './rules/record-table.ts';
 import { type Finding, type NodeScore, nodeScore } from './rules/score.ts';
 import { createUnlinkedWatch } from './rules/voter-links.ts';
@@ -96,6 +97,9 @@ export interface HealthWatchDeps {
 const isRestarting = (score: NodeScore | null): boolean =>
   score?.reasons.some(({ code }) => code === 'daemon-restarting') ?? false;
 
+const statesOf = (daemons: readonly DaemonHealth[]): string =>
+  daemons.flatMap(({ facts }) => [facts.state, ...facts.findings.map(({ code }) => code)]).join();
+
 export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const { node, clock } = deps;
   const { directory, mesh, replica, self } = node;
@@ -107,6 +111,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let accused: readonly PeerId[] = [];
   let mustRefute = false;
   let ticks = 0;
+  let daemonStates = '';
   let own: NodeScore | null = null;
   const electionScoreOf = createElectionScore();
   let electionScore: number | null = null;
@@ -170,7 +175,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       upForMs: nowMs() - startedMs,
     });
 
-  function measure(): NodeScore {
+  function measure(daemons: readonly DaemonHealth[]): NodeScore {
     const settled = nowMs() - startedMs >= settleMs;
     const contentFailed = deps.contentFailed?.() ?? false;
     const { silentPeers = [], isCollecting = false } = deps.storeConditions?.() ?? {};
@@ -191,10 +196,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       }),
       ...(resources === null ? [] : [machineComponent(resources)]),
       ...(settled ? [meshComponent(meshStats())] : []),
-      ...deps
-        .daemons()
-        .filter(({ judged }) => judged)
-        .map(({ facts }) => daemonComponent(facts, nowMs())),
+      ...daemons.filter(({ judged }) => judged).map(({ facts }) => daemonComponent(facts, nowMs())),
     ];
     return nodeScore(components);
   }
@@ -209,7 +211,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       grade: grading?.grade ?? null,
       reasons: (own?.reasons ?? [])
         .slice(0, reasonsSaidMax)
-        .map((reason) => ({ ...reason, detail: reason.detail.slice(0, detailCharactersMax) })),
+        .map((reason) => ({ ...reason, detail: clipped(reason.detail, detailCharactersMax) })),
       components: (own?.components ?? []).map(({ name, score, weight }) => {
         return { name, score, weight };
       }),
@@ -228,7 +230,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     };
   }
 
-  const graded = () => ({ score: own?.score ?? null, grade: grading?.grade ?? null });
+  const graded = (): Graded => ({
+    score: own?.score ?? null,
+    grade: grading?.grade ?? null,
+    daemons: daemonStates,
+  });
 
   const accusedNow = (): PeerId[] => detector.accusations().map(({ peer }) => peer);
 
@@ -315,7 +321,9 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     );
     watchConsensus();
     const wasRestarting = isRestarting(own);
-    own = measure();
+    const daemons = deps.daemons();
+    own = measure(daemons);
+    daemonStates = statesOf(daemons);
     shown = null;
     electionScore = electionScoreOf(own, node.leadership.view().state === 'leader', nowMs());
     // This changes no score, but keeps the other members from reporting an incident.

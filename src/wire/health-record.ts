@@ -52,7 +52,7 @@ const voterLinksSchema = z.object({
 
 /** Limits that keep the record within the size of a gossip message. */
 export const reasonsSaidMax = 8;
-export const detailCharactersMax = 160;
+export const detailCharactersMax = 256;
 
 export const healthGossipSchema = z.looseObject({
   type: z.literal('health'),

@@ -9,7 +9,7 @@ export type Grade = 'healthy' | 'degraded' | 'unhealthy';
 
 export const healthyGradeFrom = 85;
 export const degradedFrom = 60;
-const marginPoints = 5;
+export const marginPoints = 5;
 const settleMs: Ms = 10_000;
 
 export function gradeOf(score: number): Grade {
@@ -27,8 +27,10 @@ export interface Grading {
 export function regrade(before: Grading | null, score: number, nowMs: Ms): Grading {
   const next = gradeOf(score);
   if (before === null || next === before.grade) return { grade: next, otherSinceMs: null };
-  const clear = gradeOf(score - marginPoints) === next && gradeOf(score + marginPoints) === next;
+  const isClear = [score - marginPoints, score + marginPoints].every(
+    (near) => gradeOf(near) !== before.grade,
+  );
   const sinceMs = before.otherSinceMs ?? nowMs;
-  if (clear || nowMs - sinceMs >= settleMs) return { grade: next, otherSinceMs: null };
+  if (isClear || nowMs - sinceMs >= settleMs) return { grade: next, otherSinceMs: null };
   return { grade: before.grade, otherSinceMs: sinceMs };
 }

@@ -1,7 +1,7 @@
 /**
- * Decides when a node publishes its health record: a new grade immediately, score changes within a
- * grade less often, and an unchanged record periodically. The last two get rarer as the cluster
- * grows, so that each node's gossip load stays constant.
+ * Decides when a node publishes its health record: a new grade or a daemon's new state immediately,
+ * score changes within a grade less often, and an unchanged record periodically. The last two get
+ * rarer as the cluster grows, so that each node's gossip load stays constant.
  *
  * In a large cluster even a new grade must persist for a while: losing the leader changes every
  * node's grade, and that gossip would disturb the election. A token bucket limits unstable nodes.
@@ -37,6 +37,8 @@ export const recordLastsMs = (members: number): Ms => 3 * republishMs(members);
 export interface Graded {
   readonly score: number | null;
   readonly grade: Grade | null;
+  /** Differs whenever a daemon's state or the code of one of its reasons does. */
+  readonly daemons?: string;
 }
 
 export interface PublishSchedule {
@@ -53,10 +55,12 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
   let movedMs: Ms | null = null;
   /** Since when the grade has differed from the published one. */
   let regradedMs: Ms | null = null;
+  /** Since when the daemons have differed from the published ones. */
+  let daemonsChangedMs: Ms | null = null;
   const tokens = { left: earlyRecordsMax, countedMs: startMs };
 
   return {
-    due: ({ score, grade }, members, nowMs) => {
+    due: ({ score, grade, daemons }, members, nowMs) => {
       if (last === null) return 'news';
       const pauseMs = republishMs(members);
       const isTime = nowMs - lastMs >= pauseMs;
@@ -65,10 +69,13 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
       const change = isCrowd ? 'again' : 'news';
       refill(tokens, earlyRecordsMax, pauseMs, nowMs);
       regradedMs = grade === last.grade ? null : (regradedMs ?? nowMs);
-      if (regradedMs !== null) {
-        const lastsMs = isCrowd ? pauseMs * gradeShare : 0;
+      const lastsMs = isCrowd ? pauseMs * gradeShare : 0;
+      if (regradedMs !== null)
         return isTime || (tokens.left >= 1 && nowMs - regradedMs >= lastsMs) ? change : null;
-      }
+      daemonsChangedMs = daemons === last.daemons ? null : (daemonsChangedMs ?? nowMs);
+      const haveChanged = daemonsChangedMs !== null && nowMs - daemonsChangedMs >= lastsMs;
+      // A daemon that keeps crashing must leave a record for the grade.
+      if (haveChanged && tokens.left >= 2) return change;
       if (isTime) return 'again';
       const moved = Math.abs((last.score ?? 0) - (score ?? 0)) >= scoreChangeMin;
       movedMs = moved ? (movedMs ?? nowMs) : null;
@@ -79,10 +86,11 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
       const pauseMs = republishMs(members);
       refill(tokens, earlyRecordsMax, pauseMs, nowMs);
       if (last !== null && nowMs - lastMs < pauseMs) tokens.left = Math.max(0, tokens.left - 1);
-      last = { score: now.score, grade: now.grade };
+      last = now;
       lastMs = nowMs;
       movedMs = null;
       regradedMs = null;
+      daemonsChangedMs = null;
     },
   };
 }

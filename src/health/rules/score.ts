@@ -2,9 +2,10 @@
  * Health scores from 0 to 100, with their reasons. A component starts at 100, and each reason
  * deducts a fixed number of points, down to 0. A node's score is the weighted mean of its
  * components, capped at `criticalSlack` above its worst critical component, so that a good network
- * cannot hide an unwritable store.
+ * cannot hide an unwritable store. With an unhealthy critical component, it is at best degraded.
  */
 import type { HealthReasonCode } from '../../wording/health-text.ts';
+import { degradedFrom, healthyGradeFrom, marginPoints } from './grade.ts';
 
 /** The points that each problem deducts from its component. */
 export const deductions = {
@@ -95,6 +96,11 @@ export interface NodeScore {
 
 /** A node scores at most this much more than its worst critical component. */
 export const criticalSlack = 50;
+/** The best score that makes a healthy node degraded at once. */
+const degradedMax = healthyGradeFrom - marginPoints - 1;
+
+const capBy = ({ score }: Component): number =>
+  Math.min(score + criticalSlack, score < degradedFrom ? degradedMax : 100);
 
 /** The same code twice counts once. */
 export function componentOf(
@@ -114,10 +120,7 @@ export function nodeScore(components: readonly Component[]): NodeScore {
   const weights = components.reduce((sum, { weight }) => sum + weight, 0);
   const points = components.reduce((sum, { score, weight }) => sum + score * weight, 0);
   const mean = weights > 0 ? Math.floor(points / weights) : 100;
-  const cap = Math.min(
-    100,
-    ...components.filter(({ critical }) => critical).map(({ score }) => score + criticalSlack),
-  );
+  const cap = Math.min(100, ...components.filter(({ critical }) => critical).map(capBy));
   const reasons = components
     .flatMap((component) => component.reasons)
     .sort((a, b) => b.deduction - a.deduction);

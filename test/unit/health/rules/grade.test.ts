@@ -41,3 +41,9 @@ test('what stays on the other side for ten seconds counts, too', () => {
   expect(grades.slice(1, 11)).toEqual(Array(10).fill('healthy'));
   expect(grades[11]).toBe('degraded');
 });
+
+test('a score that has skipped a grade counts at once, even near the far border', () => {
+  expect(gradesOf([100, 58])).toEqual(['healthy', 'unhealthy']);
+  expect(gradesOf([100, 62])).toEqual(['healthy', 'degraded']);
+  expect(gradesOf([40, 86])).toEqual(['unhealthy', 'healthy']);
+});

@@ -96,3 +96,15 @@ test('another grade that came too early is said with the next word that the node
 test('a word lasts for three of its turns, however large the cluster', () => {
   expect([1, 5, 100].map(recordLastsMs)).toEqual([30_000, 30_000, 600_000]);
 });
+
+test("a daemon's new state is news, and one that keeps changing leaves a record for the grade", () => {
+  const saying = spoken(5);
+  const sent = Array.from({ length: 8 }, (_, i) => {
+    const now = { ...healthy, daemons: `state ${i}` };
+    const due = saying.due(now, 5, i);
+    if (due !== null) saying.said(now, 5, i);
+    return due;
+  });
+  expect(sent).toEqual(['news', 'news', 'news', null, null, null, null, null]);
+  expect(saying.due(degraded, 5, 10)).toBe('news');
+});

@@ -206,6 +206,8 @@ describe('the score of a node', () => {
     });
     expect(nodeScore([part(100, 3, true), part(40, 1, false)]).score).toBe(85);
     expect(nodeScore([part(100, 9, true), part(0, 1, true)]).score).toBe(criticalSlack);
+    expect(nodeScore([part(100, 9, true), part(50, 1, true)]).score).toBe(79);
+    expect(nodeScore([part(100, 9, true), part(60, 1, true)]).score).toBe(96);
     expect(nodeScore([]).score).toBe(100);
   });
 });
