@@ -4,6 +4,7 @@
  * Every call uses the caller's deadline, so a hung daemon delays only its own probe. Redirects are
  * not followed.
  */
+
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
@@ -11,6 +12,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
 import { hideQuoted, secretsIn } from '../base/secrets.ts';
+import { clipped } from '../base/words.ts';
 import { createHttpClient, type HttpResponse } from '../system/http-client.ts';
 import { briefly } from '../wire/decode-checked.ts';
 
@@ -68,7 +70,7 @@ export interface DaemonClient {
   close(): Promise<void>;
 }
 
-const firstLine = (text: string): string => text.trim().split('\n')[0]?.slice(0, shownMax) ?? '';
+const firstLine = (text: string): string => clipped(text.trim().split('\n')[0] ?? '', shownMax);
 
 function codeOf(thrown: unknown): string {
   const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : '';

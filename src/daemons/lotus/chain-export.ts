@@ -2,10 +2,12 @@
  * Streams a snapshot out of a running Lotus. `lotus chain export` would buffer without limit for a
  * slow reader, so this calls `ChainExport` over a WebSocket, and reads only as fast as it is read.
  */
+
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { clipped } from '../../base/words.ts';
 import type { Endpoint } from '../daemon-client.ts';
 
 /** As in the public snapshots. Validating a block needs the state of 900 epochs before it. */
@@ -32,7 +34,7 @@ export function decodeExportMessage(text: string): Buffer | null {
     throw failure('Lotus sent something else than an export');
   }
   const { error, method, params } = message;
-  if (error) throw failure(`Lotus refused the export: ${error.message.slice(0, 200)}`);
+  if (error) throw failure(`Lotus refused the export: ${clipped(error.message, 200)}`);
   if (method === 'xrpc.ch.close') throw failure('Lotus gave up the export; its log says why');
   return method === 'xrpc.ch.val' ? Buffer.from(params?.[1] ?? '', 'base64') : null;
 }

@@ -3,9 +3,11 @@
  * is missing, refused, malformed or slow loses only its own field, so it never causes a restart.
  * The probe fails if the node gives no usable response to the chain head call.
  */
+
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { clipped } from '../../base/words.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 const bytesMax = 16 * 1024 * 1024;
@@ -54,13 +56,13 @@ export function createLotusRpc(client: DaemonClient, signal: AbortSignal): Lotus
     });
     if (error) {
       if (error.code === methodNotFound) return { type: 'missing' };
-      return { type: 'refused', code: error.code, text: error.message.slice(0, textMax) };
+      return { type: 'refused', code: error.code, text: clipped(error.message, textMax) };
     }
     const parsed = schema.safeParse(result);
     if (!parsed.success)
       throw new AgentError(
         'unavailable',
-        `${method}: unexpected response: ${z.prettifyError(parsed.error).slice(0, textMax)}`,
+        `${method}: unexpected response: ${clipped(z.prettifyError(parsed.error), textMax)}`,
       );
     return { type: 'value', value: parsed.data };
   }

@@ -8,6 +8,7 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorText, systemCode } from '../../base/error.ts';
+import { clipped } from '../../base/words.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { Severity } from '../../wire/alert-rules.ts';
@@ -120,7 +121,7 @@ export function createNotifier(deps: NotifierDeps): Notifier {
       marks.set(alertIdOf(alert), { ...marks.get(alertIdOf(alert)), [id]: alertStateOf(alert) });
     const sent = `${alerts.length} ${alerts.length === 1 ? 'alert' : 'alerts'} delivered`;
     const ok = problem === null;
-    const detail = problem?.slice(0, 200).toWellFormed() ?? sent;
+    const detail = clipped(problem ?? sent, 200).toWellFormed();
     const outcome = { ok, detail, atMs: clock.wallMs(), node: deps.self };
     receiver.last = { id, receiver: name, type: config.type, ...outcome };
     const isNews = (isDone && hasNews) || ok !== last?.ok;

@@ -2,7 +2,9 @@
  * Turns conditions into alerts, and decides which notifications are due. Every node times the
  * conditions, so a failover does not restart their durations.
  */
+
 import type { Ms } from '../../base/brand.ts';
+import { clipped } from '../../base/words.ts';
 import { type AlertRules, type Severity, severities } from '../../wire/alert-rules.ts';
 import type { StoredAlert, StoredSilence } from '../../wire/monitoring-rows.ts';
 import type { Condition } from './conditions.ts';
@@ -66,7 +68,7 @@ export function candidatesOf(
     const heldSinceMs = Math.round(wallMs - (monoMs - heldFromMs));
     const sinceMs = resolvedMs > wallMs + 60_000 ? heldSinceMs : Math.max(heldSinceMs, resolvedMs);
     const { severity, forMs } = rules[rule];
-    const text = detail.slice(0, detailCharactersMax).toWellFormed();
+    const text = clipped(detail, detailCharactersMax).toWellFormed();
     const alert = { rule, node, severity, sinceMs, resolvedMs: null, detail: text, sent: {} };
     return [{ alert, isDue: wallMs - sinceMs >= forMs }];
   });

@@ -7,9 +7,11 @@
  * The node vouches for its unlisted copies only after a whole scan has fitted into the list. The
  * scan is fast after a start, after an outage of the store, and when a copy has vanished.
  */
+
 import { assert, present } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { clipped } from '../../base/words.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import { createChangeCursor } from '../machine/pin-changes.ts';
@@ -156,7 +158,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   function* fetch(cids: readonly CidText[]): Procedure {
     for (const cid of cids) listMissing(cid, null);
     for (const { cid, error } of yield* runtime.call('store.pin', { cids })) {
-      listMissing(cid, error.slice(0, 1024));
+      listMissing(cid, clipped(error, 1024));
       runtime.failure("a pin can't be held here", new AgentError('bad-request', error));
     }
   }

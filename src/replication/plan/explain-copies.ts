@@ -2,7 +2,7 @@
 
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { withoutCode } from '../../base/error.ts';
-import { listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
+import { clipped, listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
 import { shownStatusOf } from '../../wire/network-status.ts';
 import { fits } from '../../wire/pin-rule.ts';
 import { unknownCopyText } from '../../wording/copy-text.ts';
@@ -28,7 +28,7 @@ function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
     const status = shownStatusOf(state.status);
     if (status.state === 'unavailable') return 'finds no node that has the content';
     if (status.state !== 'failed') return 'is fetching it';
-    return `cannot store it (${withoutCode(status.lastError ?? '').slice(0, errorCharactersMax)})`;
+    return `cannot store it (${clipped(withoutCode(status.lastError ?? ''), errorCharactersMax)})`;
   }
   const cause = causeOf(state);
   if (cause === null) return state.type === 'absent' ? causeText('behind') : 'holds no copies now';
