@@ -1,6 +1,7 @@
 /**
  * Probes one daemon through its API and keeps the last result. Background probes run one at a time,
- * and every probe has a deadline. Reading the state never waits for a probe.
+ * and every probe has a deadline. Reading the state never waits for a probe. The fact `probe_ms` is
+ * the typical time of the slowest request in the last probes that were answered.
  */
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
@@ -9,6 +10,7 @@ import type { DaemonAdapter, DaemonContext, Finding } from './api.ts';
 import type { Endpoint } from './daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from './daemon-client.ts';
 import type { limitHitBy } from './limits.ts';
+import { createTimings, timed } from './timings.ts';
 
 export interface ProbeState {
   readonly finding: Finding | null;
@@ -50,6 +52,28 @@ export function createDaemonProber(
   let opened: { endpoint: Endpoint; client: DaemonClient } | null = null;
   let state: ProbeState = { finding: null, findingAtMs: null, atMs: null, error: null };
   let underWay = false;
+  const timings = createTimings(Number.POSITIVE_INFINITY);
+  /** The slowest request so far of each probe. Background work has other signals. */
+  const slowestMs = new WeakMap<AbortSignal, Ms>();
+
+  function openClient(endpoint: Endpoint): DaemonClient {
+    const plain = createDaemonClient(endpoint);
+    const noteFor = (signal: AbortSignal) => (ms: Ms) =>
+      void slowestMs.set(signal, Math.max(ms, slowestMs.get(signal) ?? 0));
+    return {
+      ...plain,
+      json: (schema, ask) => timed(() => plain.json(schema, ask), noteFor(ask.signal)),
+    };
+  }
+
+  async function check(endpoint: Endpoint, signal: AbortSignal): Promise<Finding> {
+    const finding = await adapter.check(client(endpoint), signal, context());
+    if (finding.ready) timings.note(slowestMs.get(signal) ?? 0);
+    const typicalMs = timings.typicalMs();
+    return typicalMs === null
+      ? finding
+      : { ...finding, facts: { ...finding.facts, probe_ms: typicalMs } };
+  }
 
   function close(): void {
     const closing = opened?.client.close();
@@ -59,14 +83,14 @@ export function createDaemonProber(
 
   function client(endpoint: Endpoint): DaemonClient {
     if (opened !== null && !sameEndpoint(opened.endpoint, endpoint)) close();
-    opened ??= { endpoint, client: createDaemonClient(endpoint) };
+    opened ??= { endpoint, client: openClient(endpoint) };
     return opened.client;
   }
 
   async function probe(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null> {
     try {
       const finding = await withDeadline(timeoutMs, adapter.title, (signal) =>
-        adapter.check(client(endpoint), signal, context()),
+        check(endpoint, signal),
       );
       const atMs = wallMs();
       state = { finding, findingAtMs: atMs, atMs, error: null };
@@ -90,6 +114,7 @@ export function createDaemonProber(
     },
     forget: () => {
       close();
+      timings.reset();
       state = { ...state, finding: null, findingAtMs: null, error: null };
     },
     client,
