@@ -12,7 +12,7 @@ import { plural } from '../../base/words.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import type { DaemonClient } from '../daemon-client.ts';
+import type { DaemonClient, Endpoint } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -29,17 +29,20 @@ import {
   loopback,
   makeFollowHome,
   ownSettings,
+  queueSettings,
   removeStaleSocket,
 } from './home.ts';
 import { isAgentsHome } from './ownership.ts';
-import { createPinProbe } from './pin-probe.ts';
-import { askId, countsOf, ownPins, pingingPeers, pinProblems } from './rest.ts';
+import { watchPeerPins } from './peer-pins.ts';
+import { createPinProbe, restMsPerPin } from './pin-probe.ts';
+import { pingingPeers } from './rest.ts';
 import { rebroadcast } from './template.ts';
 
 export interface ClusterFollowDeps {
   readonly federation: Federation;
   readonly foreignPeers: ForeignPeers;
   readonly swarmHost: string;
+  readonly kuboEndpoint?: () => Endpoint | null;
   readonly wallMs: () => number;
 }
 
@@ -113,6 +116,7 @@ async function followOwn(
       CLUSTER_CRDT_TRUSTEDPEERS: trustedPeers(view).join(','),
       CLUSTER_CRDT_REBROADCASTINTERVAL: rebroadcast,
       CLUSTER_MONITORPINGINTERVAL: '2s',
+      ...queueSettings(context),
     },
   };
 }
@@ -132,8 +136,11 @@ async function followForeign(
 
 export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapter {
   const { federation, foreignPeers, swarmHost } = deps;
-  const pins = createPinProbe(ownPins);
-  const wanted = createPinProbe((_, ...how) => federation.expectedPins(...how));
+  const pins = watchPeerPins(deps.kuboEndpoint);
+  const wanted = createPinProbe(
+    (_, ...how) => federation.expectedPins(...how),
+    (now, before) => (now !== null && now.size === before?.size ? now.size * restMsPerPin : 0),
+  );
   let foreign: Foreign | null = null;
   let lastSynced: string | null = null;
 
@@ -187,22 +194,23 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     context: DaemonContext | null,
   ): Promise<Finding> {
     const expected = context === null ? null : identityIn(homeOf(context, nameFor(context)));
-    const id = await askId(client, expected, signal);
+    const id = await pins.identify(client, expected, signal);
     const pinging = await pingingPeers(client, signal);
     const seen = (peer: string): boolean => id.cluster_peers.includes(peer) && pinging.has(peer);
     const from = sources();
     const others = id.cluster_peers.filter((peer) => peer !== id.id);
     const connected = from.length === 0 ? others.some(seen) : from.some(seen);
     const [listed, expectedHere] = await Promise.all([
-      pins.probe(client, id.id),
+      pins.probe(client, id),
       foreign === null ? wanted.probe(client, id.id) : null,
     ]);
-    const states = listed.pins;
+    const { states, counts } = listed;
     const target = expectedHere?.problems.length === 0 ? expectedHere.pins : null;
     const missing = target === null || states === null ? null : missingOf(target, states);
-    const inSync = connected && missing === 0 && listed.problems.length === 0;
+    // Either list may be the older one.
+    if (missing) for (const list of [pins, wanted]) list.hurry();
+    const inSync = connected && missing === 0 && listed.isListed;
     if (inSync) lastSynced = new Date(deps.wallMs()).toISOString();
-    const counts = countsOf(states?.values() ?? []);
     const held = counts.find(([state]) => state === 'pinned')?.[1] ?? 0;
     const pinned = target === null || missing === null ? held : target.size - missing;
     return {
@@ -213,7 +221,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         `${plural(id.cluster_peers.length, 'peer')}, ` +
         (states === null
           ? 'pins not listed yet'
-          : `${held} of ${plural(states.size, 'pin')} pinned here`),
+          : `${held} of ${plural(states.size, 'pin')} pinned here${listed.ageText}`),
       progress: null,
       facts: {
         peer_id: id.id,
@@ -230,15 +238,14 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         pinset_missing: missing,
         pinset_in_sync: inSync,
         pinset_last_synced: lastSynced,
+        ...listed.facts,
       },
       problems: [
         // While the leader's service restarts, any other trusted peer keeps it up to date.
         ...(connected || trusted().some(seen)
           ? []
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
-        ...pinProblems(counts),
-        // Without its kubo it lists nothing, which is no second problem.
-        ...(id.ipfs.error === '' ? listed.problems : []),
+        ...listed.problems,
         ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({
           code: 'bootstrap-peer-silent',

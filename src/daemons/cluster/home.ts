@@ -138,6 +138,17 @@ export function kuboProblems(
   return [{ code: outdated, text: `it works with the kubo ${ipfs.id}; this node's is ${own}` }];
 }
 
+/**
+ * A pin that nobody can fetch takes a slot until it times out. By default, ten of them stop all
+ * others for two to four minutes. A folder that was taken over keeps its own values.
+ */
+export const queueSettings = ({
+  options,
+}: Pick<DaemonContext, 'options'>): Record<string, string> =>
+  options.takeOver
+    ? {}
+    : { CLUSTER_STATELESS_CONCURRENTPINS: '20', CLUSTER_IPFSHTTP_PINTIMEOUT: '1m' };
+
 /** What an operator set by the daemon's own names (`CLUSTER_...`). */
 export function ownSettings({ options }: Pick<DaemonContext, 'options'>): Record<string, string> {
   const entries = Object.entries(options.settings ?? {}).map(([name, value]) => {

@@ -21,6 +21,8 @@ type AskPins<T> = (
 const everyMs: Ms = 3000;
 /** The pause after a listing is at least this multiple of its duration. */
 const restShare = 19;
+/** A pinset at rest is listed again after this long for each of its pins. */
+export const restMsPerPin: Ms = 30;
 /** Idle timeout. ipfs-cluster reads all of kubo's pins before it sends the first line. */
 const silentMsMax: Ms = 45_000;
 const waitMsMax: Ms = 1500;
@@ -33,21 +35,35 @@ interface Listed<T> {
 
 export interface PinProbe<T> {
   probe(client: DaemonClient, own: string): Promise<Listed<T>>;
+  /** Ends the rest, so that the next listing follows after the least pause. */
+  hurry(): void;
 }
 
-export function createPinProbe<T>(ask: AskPins<T>): PinProbe<T> {
+/** `restMsAfter` returns how long a list stays in effect, unless the probe is hurried. */
+export function createPinProbe<T>(
+  ask: AskPins<T>,
+  restMsAfter: (pins: T, before: T | null) => Ms = () => 0,
+): PinProbe<T> {
   let known: { readonly own: string; readonly url: string; readonly pins: T } | null = null;
   let error: string | null = null;
   let listing: Promise<void> | null = null;
-  let dueMs: Ms = Number.NEGATIVE_INFINITY;
+  let earliestMs: Ms = Number.NEGATIVE_INFINITY;
+  let restEndsMs: Ms = Number.NEGATIVE_INFINITY;
+  let isHurried = false;
+  /** A restarted daemon comes with another client. */
+  let asked: DaemonClient | null = null;
 
   async function list(client: DaemonClient, own: string): Promise<void> {
     const begunMs = performance.now();
     let share = restShare;
+    let restMs: Ms = 0;
+    asked = client;
+    isHurried = false;
     try {
       const pins = await withDeadline(silentMsMax, 'listing the pins', (signal, onPart) =>
         ask(client, own, signal, onPart),
       );
+      restMs = restMsAfter(pins, known?.pins ?? null);
       known = { own, url: client.url, pins };
       error = null;
     } catch (thrown) {
@@ -55,15 +71,20 @@ export function createPinProbe<T>(ask: AskPins<T>): PinProbe<T> {
       share = 1;
     }
     const endMs = performance.now();
-    dueMs = endMs + Math.max(everyMs, (endMs - begunMs) * share);
+    earliestMs = endMs + Math.max(everyMs, (endMs - begunMs) * share);
+    restEndsMs = endMs + restMs;
     listing = null;
   }
 
   return {
+    hurry: () => {
+      isHurried = true;
+    },
     probe: async (client, own) => {
       const isKnown = (): boolean => known?.own === own && known.url === client.url;
-      if (listing === null && (performance.now() >= dueMs || (known !== null && !isKnown())))
-        listing = list(client, own);
+      const dueMs = isHurried ? earliestMs : Math.max(earliestMs, restEndsMs);
+      const isOther = client !== asked || (known !== null && !isKnown());
+      if (listing === null && (performance.now() >= dueMs || isOther)) listing = list(client, own);
       if (listing !== null) await Promise.race([listing, wait(waitMsMax, null, { ref: false })]);
       return {
         pins: isKnown() ? (known?.pins ?? null) : null,

@@ -5,7 +5,6 @@
  */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 const peerId = z.string().min(1).max(128);
@@ -84,22 +83,32 @@ export async function askId(
   return id;
 }
 
-/** Returns the state of every pin on this peer. `onPart` is called as data arrives. */
-export async function ownPins(
-  client: DaemonClient,
-  own: string,
-  signal: AbortSignal,
-  onPart: () => void = () => undefined,
-): Promise<Map<string, string>> {
-  const pins = await client.lines(pinSchema, {
-    path: '/pins',
-    query: { local: true },
-    bytesMax: listBytesMax,
-    signal,
-    onPart,
-  });
-  return new Map(pins.map((pin) => [pin.cid, pin.peer_map[own]?.status ?? 'unknown']));
-}
+/** Returns a function that reads the states of this peer's pins. It calls `onPart` as data arrives. */
+const statesBy =
+  (filter?: string) =>
+  async (
+    client: DaemonClient,
+    own: string,
+    signal: AbortSignal,
+    onPart: () => void = () => undefined,
+  ): Promise<Map<string, string>> => {
+    const states = new Map<string, string>();
+    const query = { local: true, filter };
+    const ask = { path: '/pins', query, bytesMax: listBytesMax, signal, onPart };
+    await client.each(pinSchema, ask, (pin) =>
+      states.set(pin.cid, pin.peer_map[own]?.status ?? 'unknown'),
+    );
+    return states;
+  };
+
+/** Every pin. The peer reads its whole pinset and all of kubo's pins for that. */
+export const ownPins = statesBy();
+
+/**
+ * The pins that have failed or are in progress, which the peer has in memory. With `pinned`,
+ * `remote`, `sharded` or `unexpectedly_unpinned` in the filter, it would read its whole pinset.
+ */
+export const ownQueue = statesBy('error,pinning,unpinning,queued');
 
 /** Returns the state of one CID on this peer: `unpinned` if it is not in the pinset. */
 export async function ownState(
@@ -171,15 +180,7 @@ export function countsOf(states: Iterable<string>): [string, number][] {
 }
 
 /** The state of a pin that is allocated to a peer whose kubo does not have it. */
-const lost = 'unexpectedly_unpinned';
-
-export const pinProblems = (counts: readonly [string, number][]) =>
-  counts
-    .filter(([state]) => state.includes('error') || state === lost)
-    .map(([state, count]) => ({
-      code: 'pins-failed',
-      text: `${plural(count, 'pin is', 'pins are')} in the state ${state}`,
-    }));
+export const lost = 'unexpectedly_unpinned';
 
 /** The metadata key that marks the mirror's pins, which the mirror may remove. */
 export const markName = 'bellwether';

@@ -10,7 +10,7 @@ import { plural } from '../../base/words.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
-import type { DaemonClient } from '../daemon-client.ts';
+import type { DaemonClient, Endpoint } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
@@ -24,11 +24,11 @@ import {
   loopback,
   makeServiceHome,
   ownSettings,
+  queueSettings,
   removeStaleSocket,
 } from './home.ts';
 import { checkServiceHome } from './ownership.ts';
-import { createPinProbe } from './pin-probe.ts';
-import { askId, countsOf, ownPins, pinProblems } from './rest.ts';
+import { watchPeerPins } from './peer-pins.ts';
 import { isServiceCommand } from './service-process.ts';
 import { metricTtl, rebroadcast } from './template.ts';
 
@@ -36,13 +36,14 @@ export interface ClusterServiceDeps {
   readonly federation: Federation;
   /** Host that its swarm listens on: 0.0.0.0, ::, or one address. */
   readonly swarmHost: string;
+  readonly kuboEndpoint?: () => Endpoint | null;
 }
 
 const socketIn = (folder: string): string => join(folder, 'api-socket');
 
 export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAdapter {
   const { federation, swarmHost } = deps;
-  const pins = createPinProbe(ownPins);
+  const pins = watchPeerPins(deps.kuboEndpoint);
   /** The peer id is read once for each start. */
   let known: { readonly context: DaemonContext | null; readonly id: string | null } | null = null;
 
@@ -78,6 +79,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         [kuboSetting]: kubo,
         CLUSTER_IPFSPROXY_NODEMULTIADDRESS: kubo,
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
+        ...queueSettings(context),
         ...ownSettings(context),
       },
     };
@@ -89,17 +91,11 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     context: DaemonContext | null,
   ): Promise<Finding> {
     if (known?.context !== context) known = { context, id: context && identityIn(context.folder) };
-    const id = await askId(client, known.id, signal);
-    const listed = await pins.probe(client, id.id);
-    const states = listed.pins;
-    const counts = countsOf(states?.values() ?? []);
+    const id = await pins.identify(client, known.id, signal);
+    const listed = await pins.probe(client, id);
+    const { states, counts } = listed;
     const pinned = counts.map(([state, count]) => `${count} ${state}`).join(', ');
-    const problems = [
-      ...pinProblems(counts),
-      // Without its kubo it lists nothing, which is no second problem.
-      ...(id.ipfs.error === '' ? listed.problems : []),
-      ...kuboProblems(id.ipfs, context),
-    ];
+    const problems = [...listed.problems, ...kuboProblems(id.ipfs, context)];
     const peers = id.cluster_peers.length;
     return {
       ready: true,
@@ -107,7 +103,8 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
       detail:
         `ipfs-cluster ${id.version}, ${plural(peers, 'peer')}, ` +
         (states === null ? 'unknown pins' : plural(states.size, 'pin')) +
-        (pinned === '' ? '' : ` (${pinned})`),
+        (pinned === '' ? '' : ` (${pinned})`) +
+        listed.ageText,
       progress: null,
       facts: {
         peer_id: id.id,
@@ -115,6 +112,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         peer_count: peers,
         pins_count: states?.size ?? null,
         pins_pinned: states && (counts.find(([state]) => state === 'pinned')?.[1] ?? 0),
+        ...listed.facts,
         // The API of an external service reports neither.
         consensus: context === null ? null : 'crdt',
         cluster_name: context === null ? null : federationName,

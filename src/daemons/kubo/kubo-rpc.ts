@@ -115,6 +115,13 @@ export async function connectedPeers(client: DaemonClient, signal: AbortSignal) 
   return new Set(Peers?.map(({ Peer }) => Peer));
 }
 
+/** The blocks that kubo asks its peers for. */
+export async function wantedBlocks(client: DaemonClient, signal: AbortSignal): Promise<string[]> {
+  const schema = z.object({ Keys: z.array(z.object({ '/': z.string() })).nullable() });
+  const { Keys } = await client.json(schema, rpc('bitswap/wantlist', signal));
+  return Keys?.map((key) => key['/']) ?? [];
+}
+
 export async function ownId(client: DaemonClient, signal: AbortSignal): Promise<string> {
   return (await client.json(idSchema, rpc('id', signal))).ID;
 }

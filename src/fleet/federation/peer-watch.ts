@@ -7,6 +7,7 @@ import type { Ms } from '../../base/brand.ts';
 import { listOf, plural } from '../../base/words.ts';
 import type { DaemonView, Problem } from '../../daemons/api.ts';
 import type { FederationPeer } from '../../daemons/cluster/federation.ts';
+import { restMsPerPin } from '../../daemons/cluster/pin-probe.ts';
 import type { MemberHealth } from '../../health/api.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 
@@ -18,7 +19,7 @@ const externalApartMs: Ms = 18_000;
 /** Longer than a managed peer takes to hear of a change that it has missed. */
 const behindMs: Ms = 35_000;
 /** A large pinset is counted less often. */
-const behindMsPerPin: Ms = 10;
+const behindMsPerPin: Ms = 10 + restMsPerPin;
 
 export interface PeerWatchDeps {
   readonly node: () => {
