@@ -277,6 +277,8 @@ export type ConditionEvent =
   | { readonly type: 'content-unwritable'; readonly error: string | null }
   /** kubo could not write a pin to its disk; null: it can again. */
   | { readonly type: 'content-kubo-pin'; readonly error: string | null }
+  /** The typical time of the last second's reads from kubo. */
+  | { readonly type: 'content-kubo-call'; readonly ms: number }
   /** Names a needed block that is damaged and not repaired yet; null once there is none. */
   | { readonly type: 'content-unrepaired'; readonly defect: string | null };
 

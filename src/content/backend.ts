@@ -45,7 +45,11 @@ async function loadKubo(how: KuboOptions, onBackend: (event: BackendEvent) => vo
     import('./pins/kubo/kubo-storage.ts'),
     import('./kubo-service.ts'),
   ]);
-  const kubo = createKuboApi(how.link, (error) => onBackend({ type: 'content-kubo-pin', error }));
+  const kubo = createKuboApi(
+    how.link,
+    (error) => onBackend({ type: 'content-kubo-pin', error }),
+    (ms) => onBackend({ type: 'content-kubo-call', ms }),
+  );
   return { kubo, how, openKuboStorage, withKubo };
 }
 

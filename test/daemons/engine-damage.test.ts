@@ -1,23 +1,19 @@
 /** Corrupt and missing blocks in a real kubo. Repairs are judged by reading its files. */
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { bytesOf, pinHere, pinStatus } from '../conformance/content.ts';
+import { bytesOf, entriesOf, pinHere, pinStatus } from '../conformance/content.ts';
 import { checkHoles } from '../conformance/holes.ts';
-import {
-  add,
-  type KuboStore,
-  kuboEngines,
-  openKuboStore,
-  poll,
-  stateOf,
-  statusOf,
-} from './kubo-store.ts';
+import { add, type KuboStore, openKuboStore, poll, stateOf, statusOf } from './kubo-store.ts';
 
-describe.each(kuboEngines)('the engine %s', (name) => {
+describe.each([
+  ['kubo', false],
+  ['kubo', true],
+  ['ipfs-cluster', true],
+] as const)('the engine %s, with HashOnRead %s', (name, hashOnRead) => {
   let store: KuboStore;
 
   beforeAll(async () => {
-    store = await openKuboStore(name);
+    store = await openKuboStore(name, hashOnRead);
   });
   beforeEach(() => void store.lab.events.splice(0));
   afterAll(() => store.lab.close());
@@ -105,6 +101,54 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     expect(await engine.verify(cid)).toMatchObject({ blocks: 4 });
     expect(reports()).toEqual({ found: 1, repaired: 1 });
   });
+
+  test.runIf(!hashOnRead)(
+    "postpones a repair while a user's pin holds kubo's lock, and names that pin",
+    async () => {
+      const theirs = await store.ipfsAdd(110, 600_000, '--pin=false');
+      const [, leaf = ''] = await store.blocksOf(theirs);
+      await store.rpc(`block/rm?arg=${leaf}`);
+      const ended = new AbortController();
+      onTestFinished(() => ended.abort());
+      const how = { method: 'POST', signal: ended.signal };
+      // Its first line of progress comes after half a second, and a repair heeds it after two.
+      const pinning = await fetch(
+        `${store.kubo.url}/api/v0/pin/add?arg=${theirs}&progress=true`,
+        how,
+      );
+      let lines = 0;
+      for await (const _ of pinning.body?.values({ preventCancel: true }) ?? [])
+        if (++lines > 4) break;
+      const cid = await corruptCopy(10);
+      await poll(() => statusOf(store.engine, cid)).toMatchObject({
+        attempts: expect.toSatisfy((attempts: number) => attempts >= 4),
+        lastError: expect.stringContaining(`\`ipfs pin add ${theirs}\` runs`),
+      });
+      ended.abort();
+      await expectRepair(cid, 10);
+      expect(store.eventsOf('content-unwritable')).toEqual([]);
+    },
+  );
+
+  test.runIf(hashOnRead)(
+    'pins a folder although a file that it shares is corrupt and was not read yet',
+    async () => {
+      const { engine, plain } = store;
+      const shared = bytesOf(11, 2_200_000);
+      const file = await add(plain, 11, shared.length);
+      const folder = await plain.add(
+        entriesOf({ 'd/a': shared, 'd/b': bytesOf(12, 10) }),
+        () => undefined,
+      );
+      await pinHere(engine, file);
+      const [, leaf = ''] = await store.blocksOf(file);
+      store.corrupt(leaf);
+      engine.pin(folder.cid);
+      await poll(() => stateOf(engine, folder.cid)).toBe('pinned');
+      expect(await store.blocksOf(folder.cid)).toContain(leaf);
+      expect(reports()).toEqual({ found: 1, repaired: 1 });
+    },
+  );
 
   test('never shows content as pinned that was corrupt in kubo before', async () => {
     const { engine } = store;

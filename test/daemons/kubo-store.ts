@@ -22,9 +22,14 @@ export async function add(to: ContentEngine, seed: number, bytes = 1000): Promis
 
 export type KuboStore = Awaited<ReturnType<typeof openKuboStore>>;
 
-export async function openKuboStore(name: (typeof kuboEngines)[number]) {
+export async function openKuboStore(name: (typeof kuboEngines)[number], hashOnRead = false) {
   const lab = await openLab();
   const kubo = await lab.kubo('a');
+  if (hashOnRead) {
+    await kubo.end();
+    await kubo.ipfs('config', '--json', 'Datastore.HashOnRead', 'true');
+    await kubo.restart();
+  }
   const [engine, plain] = await Promise.all([
     lab.engine('a', name, linkTo(kubo.url)),
     lab.engine('plain', 'embedded', null),

@@ -72,6 +72,7 @@ export function createNodeContent(deps: NodeContentDeps): NodeContent {
     if (event.type === 'content-silent' || event.type === 'content-collecting') return;
     if (event.type === 'content-unwritable' || event.type === 'content-sending') return;
     if (event.type === 'content-abandoned' || event.type === 'content-rehashed') return;
+    if (event.type === 'content-kubo-call') return;
     if (event.type !== 'content-unrepaired' && event.type !== 'content-kubo-pin')
       deps.report(event);
   }

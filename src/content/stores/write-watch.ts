@@ -4,7 +4,7 @@
  * the failures of another.
  */
 import type { Ms } from '../../base/brand.ts';
-import type { ErrorCode } from '../../base/error.ts';
+import { AgentError, type ErrorCode } from '../../base/error.ts';
 import type { BlockFiles } from './embedded/block-files.ts';
 import { rowBytesMax } from './embedded/block-rows.ts';
 import { storeError } from './store-error.ts';
@@ -16,6 +16,9 @@ const lastsMs: Ms = 360_000;
 const roomBytesMin = 64 * 1024 * 1024;
 /** These errors come from load or from a stop. */
 const passing: readonly ErrorCode[] = ['timeout', 'overloaded', 'stopped'];
+
+/** The failure of one block's write for a reason that other writes do not share. */
+export class PostponedWrite extends AgentError {}
 
 type Kind = 'small' | 'large' | 'sync';
 
@@ -40,6 +43,7 @@ export function watchWrites(
       await work;
       failing.delete(kind);
     } catch (thrown) {
+      if (thrown instanceof PostponedWrite) throw thrown;
       const { code, message } = storeError(thrown);
       // Writes that were under way together count as one attempt.
       const last = failing.get(kind);

@@ -1,6 +1,7 @@
 /**
- * Replaces a corrupt block in kubo. kubo never overwrites a block, so it is deleted first, and only
- * when the right bytes are at hand.
+ * Replaces a corrupt block in kubo. In a repo that the agent has created and manages, it replaces
+ * the block's file, which needs none of kubo's locks. Elsewhere it uses the API. kubo never
+ * overwrites a block, so it is deleted first, and only when the right bytes are at hand.
  *
  * `block rm` walks every pin while it blocks all pinning. It fails on a pin with a corrupt inner
  * block, and waits for the network if one is missing. So the pins are checked offline first. Our
@@ -16,6 +17,7 @@ import type { BrokenPin, KuboApi } from '../../stores/kubo/kubo-api.ts';
 import type { KuboHolds } from '../../stores/kubo/kubo-holds.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { TableQueries } from '../../stores/kubo/table-queries.ts';
+import { PostponedWrite } from '../../stores/write-watch.ts';
 import type { PinRow, PinTable } from '../pin-table.ts';
 
 /** kubo refuses to delete a block under a CID that a pin links to. No pin uses the CAR codec. */
@@ -42,7 +44,8 @@ export function createBlockRepair(deps: RepairDeps) {
   let intactAtMs = -Infinity;
 
   const inTheWay = ({ pin, block }: BrokenPin): Error =>
-    new Error(
+    new PostponedWrite(
+      'damaged',
       `kubo deletes no block while its pin ${pin} has the corrupt or missing block ${block}; ` +
         `run \`ipfs pin rm ${pin}\`, and pin it again after the repair`,
     );
@@ -87,13 +90,21 @@ export function createBlockRepair(deps: RepairDeps) {
       return stored !== null && Buffer.compare(stored, bytes) === 0;
     };
     if (await isStored()) return;
+    const link = kubo.link();
+    if (link.state === 'up' && link.ownsRepo && link.folder !== undefined) {
+      await (await kubo.files())?.replace(key, bytes);
+      if (await isStored()) return;
+    }
     if (intactAtMs < askedMs) {
       await removeBrokenPins();
       intactAtMs = performance.now();
     }
     const command = await kubo.pinningCommand(longCommandMs);
     if (command !== null)
-      throw new Error(`kubo deletes no block while \`ipfs ${command}\` runs; it is tried again`);
+      throw new PostponedWrite(
+        'damaged',
+        `kubo deletes no block while \`ipfs ${command}\` runs; it is tried again`,
+      );
     await kubo.removeBlock(cidOfKey(key, unusedCode));
     await kubo.putBlocks([{ cid, bytes }]);
     if (!(await isStored()))
@@ -105,7 +116,8 @@ export function createBlockRepair(deps: RepairDeps) {
     const askedMs = performance.now();
     return oneAtATime(() => replace(key, bytes, askedMs)).catch((cause: unknown) => {
       const why = `block ${key} is corrupt in kubo and was not replaced`;
-      throw new AgentError('damaged', `${why}: ${asAgentError(cause).message}`, { cause });
+      const Failure = cause instanceof PostponedWrite ? PostponedWrite : AgentError;
+      throw new Failure('damaged', `${why}: ${asAgentError(cause).message}`, { cause });
     });
   };
 }

@@ -2,13 +2,14 @@
  * Pins a DAG whose blocks were put into kubo. If a garbage collection has taken one since, kubo
  * searches the network for it without end, even when it is asked to stay offline. A pin that makes
  * no progress is therefore checked for missing blocks. If none is, it only waits for kubo's lock.
+ * A pin that fails on a corrupt block gets the same check, because kubo does not name the block.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { pause } from '../../../system/deadline.ts';
 import { type BlockKey, cidOfKey } from '../../formats/cid-text.ts';
 import type { BlockLinks } from '../../stores/block-links.ts';
-import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
+import { isUnreadable, type KuboApi } from '../../stores/kubo/kubo-api.ts';
 import { collectedError } from '../../stores/kubo/kubo-blocks.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { DagTrace } from '../dag-trace.ts';
@@ -21,7 +22,7 @@ export interface KeepDeps {
   readonly kubo: KuboApi;
   readonly keeper: PinKeeper;
   readonly links: Pick<BlockLinks, 'below' | 'blockAt'>;
-  /** kubo lacks this block. */
+  /** kubo lacks this block, or can't read it. */
   readonly onAbsent: (key: BlockKey) => void;
 }
 
@@ -68,5 +69,11 @@ export async function keepStored(deps: KeepDeps, trace: DagTrace, base: CID | nu
     steps += 1;
   };
   const keeping = deps.keeper.keep(trace.root.toV1(), { signal, onProgress }, base);
-  await Promise.race([keeping, watch()]).finally(() => ended.abort());
+  try {
+    await Promise.race([keeping, watch()]).finally(() => ended.abort());
+  } catch (thrown) {
+    if (isUnreadable(thrown))
+      for await (const keys of keyGroupsOf(deps, trace)) await Promise.all(keys.map(assertStored));
+    throw thrown;
+  }
 }

@@ -58,9 +58,9 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
   /** Null if kubo lacks the block. Unless `isSure`, also if only its file is missing. */
   async function inspect(cid: CID, isSure = false): Promise<Hashed | null> {
     const key = blockKey(cid);
-    const readFile = await kubo.files();
-    let bytes = (await readFile?.(key)) ?? null;
-    if (bytes === null && (isSure || readFile === null)) bytes = await kubo.block(cid);
+    const files = await kubo.files();
+    let bytes = (await files?.read(key)) ?? null;
+    if (bytes === null && (isSure || files === null)) bytes = await kubo.block(cid);
     if (bytes === null) return null;
     if (!(await matchesKey(key, bytes)))
       throw new AgentError('damaged', `block ${cid} is corrupt in kubo`);

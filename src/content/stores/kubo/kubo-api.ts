@@ -14,11 +14,12 @@ import { createDaemonClient, type DaemonClient } from '../../../daemons/daemon-c
 import { importWith } from '../../../daemons/kubo/import-car.ts';
 import { findKuboPin, writeErrorIn } from '../../../daemons/kubo/kubo-pins.ts';
 import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
+import { createSampler, timed } from '../../../daemons/timings.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
 import { sectionHead } from '../../formats/car-file.ts';
 import { blockBytesMax } from '../block-source.ts';
 import type { KuboLink } from './kubo-link.ts';
-import { openRepoFiles, type ReadBlockFile } from './repo-files.ts';
+import { openRepoFiles, type RepoFiles } from './repo-files.ts';
 
 const silentMsMax: Ms = 30_000;
 /** kubo reports no progress while its garbage collection holds the pin lock. */
@@ -49,6 +50,7 @@ const verifiedSchema = z.object({
 const commandsSchema = z.array(
   z.object({
     Command: z.string(),
+    Args: z.array(z.string()).nullish(),
     Active: z.boolean(),
     StartTime: z.string(),
     Options: z.record(z.string(), z.unknown()).nullish(),
@@ -58,11 +60,13 @@ const diskSchema = z.object({
   diskinfo: z.object({ free_space: z.number(), total_space: z.number() }),
 });
 
-/** These commands hold kubo's pin lock for as long as they run. */
+/** These commands take kubo's pin lock, and hold it until they end. */
 const pinningCommands = new Set(['add', 'dag/import', 'pin/add', 'pin/update']);
 const missingText = /HTTP 500: .*(could not find|not found)/;
+
 /** The disk fails, or kubo hashes what it reads (`HashOnRead`, the filestore). */
-const unreadableText = /HTTP 500: .*(input\/output error|different hash|did not match)/;
+export const isUnreadable = (thrown: unknown): boolean =>
+  /input\/output error|different hash|did not match/.test(errorText(thrown));
 
 /** A CARv1 header whose only root is the empty identity CID. */
 const carHeader = Buffer.from('19a265726f6f747381d82a4500015500006776657273696f6e01', 'hex');
@@ -83,6 +87,25 @@ async function* carOf(blocks: readonly Block[]): AsyncGenerator<Uint8Array> {
   }
 }
 
+async function sizeIn(
+  client: DaemonClient,
+  cid: string,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const ask = { ...rpc('block/stat', signal), query: { arg: cid, offline: true } };
+  const stat = await client.json(sizeSchema, ask).catch((thrown: unknown) => {
+    if (missingText.test(errorText(thrown)) || isUnreadable(thrown)) return null;
+    throw thrown;
+  });
+  return stat?.Size ?? null;
+}
+
+/** The CID of a `pin add` that has one argument, and no path below it. */
+function pinnedBy({ Command, Args }: z.infer<typeof commandsSchema>[number]): string | null {
+  if (Command !== 'pin/add' || Args?.length !== 1) return null;
+  return /^(?:\/ipfs\/)?([a-zA-Z0-9]+)$/.exec(Args[0] ?? '')?.[1] ?? null;
+}
+
 /** A recursive pin that kubo can't walk, and the first block that stops it. */
 export interface BrokenPin {
   readonly pin: CID;
@@ -100,13 +123,21 @@ type Work<T> = (client: DaemonClient, signal: AbortSignal, onPart: () => void) =
 
 export type KuboApi = ReturnType<typeof createKuboApi>;
 
-/** `onPin` gets the disk error of each failed pin, and null for the first success after one. */
-export function createKuboApi(first: KuboLink, onPin?: (error: string | null) => void) {
+/**
+ * `onPin` gets the disk error of each failed pin, and null for the first success after one.
+ * `onCallTime` gets samples of the time that kubo takes for calls about one block or pin.
+ */
+export function createKuboApi(
+  first: KuboLink,
+  onPin?: (error: string | null) => void,
+  onCallTime: (ms: Ms) => void = () => undefined,
+) {
+  const sample = createSampler(onCallTime);
   let hasPinFailed = false;
   let link = first;
   let clients: { readonly usual: DaemonClient; readonly waiting: DaemonClient } | null = null;
   let changed = new AbortController();
-  let files: Promise<ReadBlockFile | null> | null = null;
+  let files: Promise<RepoFiles | null> | null = null;
 
   function open() {
     if (link.state !== 'up') throw new AgentError('unavailable', link.why);
@@ -146,6 +177,10 @@ export function createKuboApi(first: KuboLink, onPin?: (error: string | null) =>
       return call(work, msMax, stop);
     });
 
+  /** For a call whose time does not depend on the size of the repo or on kubo's locks. */
+  const briefly = <T>(work: Work<T>): Promise<T> =>
+    patiently((...how) => timed(() => work(...how), sample));
+
   async function watched<T>(pinning: Promise<T>): Promise<T> {
     const result = await pinning.catch((thrown: unknown) => {
       const error = writeErrorIn(errorText(thrown));
@@ -167,7 +202,7 @@ export function createKuboApi(first: KuboLink, onPin?: (error: string | null) =>
       })
       .catch((thrown: unknown) => {
         if (missingText.test(errorText(thrown))) return null;
-        if (unreadableText.test(errorText(thrown))) return Buffer.from(errorText(thrown));
+        if (isUnreadable(thrown)) return Buffer.from(errorText(thrown));
         throw thrown;
       });
 
@@ -246,14 +281,20 @@ export function createKuboApi(first: KuboLink, onPin?: (error: string | null) =>
       const all = await client.json(commandsSchema, ask).catch(() => []);
       // This call is the newest, so its start is the time by kubo's clock.
       const nowMs = all.reduce((ms, { StartTime }) => Math.max(ms, Date.parse(StartTime)), 0);
-      const running = all.find(
+      const running = all.filter(
         ({ Active, Command, Options, StartTime }) =>
           Active &&
           pinningCommands.has(Command) &&
           Options?.['pin-roots'] !== false &&
           nowMs - Date.parse(StartTime) >= ageMsMin,
       );
-      return running?.Command.replace('/', ' ') ?? null;
+      for (const command of running) {
+        const root = pinnedBy(command);
+        if (root === null) return command.Command.replace('/', ' ');
+        // kubo takes the lock only once it has the root.
+        if ((await sizeIn(client, root, signal)) !== null) return `pin add ${root}`;
+      }
+      return null;
     });
 
   async function collectGarbage(stop: AbortSignal, onDeleted: () => void): Promise<void> {
@@ -284,24 +325,17 @@ export function createKuboApi(first: KuboLink, onPin?: (error: string | null) =>
     },
     restarted,
     /** A stored block, not verified; null if it is missing, wrong bytes if it is unreadable. */
-    block: (cid: CID) => patiently((client, signal) => getBlock(client, cid, true, signal)),
+    block: (cid: CID) => briefly((client, signal) => getBlock(client, cid, true, signal)),
     /** Reads blocks faster than `block`; null if kubo's files are out of reach. */
-    files: (): Promise<ReadBlockFile | null> => {
+    files: (): Promise<RepoFiles | null> => {
       const folder = link.state === 'up' ? link.folder : undefined;
       files ??= call((client, signal) => openRepoFiles(client, { folder, signal })).catch(
         () => null,
       );
       return files;
     },
-    blockSize: (cid: CID) =>
-      patiently(async (client, signal) => {
-        const ask = { ...rpc('block/stat', signal), query: { arg: `${cid}`, offline: true } };
-        const stat = await client.json(sizeSchema, ask).catch((thrown: unknown) => {
-          if (missingText.test(errorText(thrown))) return null;
-          throw thrown;
-        });
-        return stat?.Size ?? null;
-      }),
+    /** null if the block is missing or unreadable. */
+    blockSize: (cid: CID) => briefly((client, signal) => sizeIn(client, `${cid}`, signal)),
     /** A block from kubo's peers. It waits until the signal aborts. */
     networkBlock: async (cid: CID, signal: AbortSignal) =>
       getBlock(open().waiting, cid, false, signal),
@@ -326,7 +360,7 @@ export function createKuboApi(first: KuboLink, onPin?: (error: string | null) =>
     brokenPins,
     /** A command that has held the pin lock for this long, or null. */
     pinningCommand,
-    findPin: (cid: CID) => patiently((client, signal) => findKuboPin(client, `${cid}`, signal)),
+    findPin: (cid: CID) => briefly((client, signal) => findKuboPin(client, `${cid}`, signal)),
     /** Visits every recursive pin. Throws if the list is incomplete. */
     eachPin: (visit: (cid: string, name: string) => void) =>
       call((client, signal, onPart) => {

@@ -69,8 +69,8 @@ export function createKuboBlocks({ kubo, db, ...deps }: KuboBlocksDeps): KuboBlo
     next ??= { blocks: [], sent: Promise.withResolvers() };
     next.blocks.push(block);
     await next.sent.promise;
-    const readFile = await kubo.files();
-    return reads.run(async () => (await readFile?.(key)) ?? kubo.block(block.cid));
+    const files = await kubo.files();
+    return reads.run(async () => (await files?.read(key)) ?? kubo.block(block.cid));
   }
 
   async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {

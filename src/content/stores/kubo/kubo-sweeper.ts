@@ -76,6 +76,8 @@ export function createKuboSweeper(deps: SweeperDeps) {
   let pauseEndsMs = 0;
   let failures = 0;
   let wasCancelled = false;
+  /** The command that held kubo's pin lock at the last try. */
+  let obstacle: string | null = null;
   /** The total that kubo's collections have deleted. `freedBefore` is where a report starts. */
   let freed = { blocks: 0, bytes: 0 };
   let freedBefore = freed;
@@ -101,14 +103,16 @@ export function createKuboSweeper(deps: SweeperDeps) {
   /** Returns false if kubo is busy: a collection that waits for its turn blocks pinning too. */
   async function collect(sweep: Sweep): Promise<boolean> {
     const { signal } = sweep.abort;
-    if ((await kubo.pinningCommand(briefMs)) !== null) return false;
+    obstacle = await kubo.pinningCommand(briefMs);
+    if (obstacle !== null) return false;
     await holds.rebuild(deps.wantedKeys(signal));
     await deps.audit();
     sweep.gate = Promise.withResolvers();
     while (writes > 0 && !signal.aborted) await pause(10, signal);
     signal.throwIfAborted();
     await deps.settle();
-    if ((await kubo.pinningCommand(0)) !== null) return false;
+    obstacle = await kubo.pinningCommand(0);
+    if (obstacle !== null) return false;
     await holds.during([[...sweep.used]], () => collectInKubo(signal));
     return true;
   }
@@ -173,7 +177,10 @@ export function createKuboSweeper(deps: SweeperDeps) {
       while (current !== null) await moment();
       if (await run(lacksRoom())) return true;
       if (tries === 1 && !wasCancelled)
-        throw new AgentError('unavailable', 'kubo is adding or pinning, so it was not collected');
+        throw new AgentError(
+          'unavailable',
+          `kubo is adding or pinning, so it was not collected; try again after \`ipfs ${obstacle}\``,
+        );
       if (!(await awaitLull())) break;
     }
     return false;

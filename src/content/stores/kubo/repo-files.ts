@@ -1,6 +1,6 @@
 /**
  * Reads blocks from the files of a kubo on this machine. Through the RPC API, reading a DAG back
- * costs more CPU time than kubo needs to fetch it.
+ * costs more CPU time than kubo needs to fetch it. It also replaces the file of a corrupt block.
  *
  * A file that is found is the one that kubo reads. Nothing follows from one that is not found: the
  * repository may have another layout, or belong to another user.
@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type { DaemonClient } from '../../../daemons/daemon-client.ts';
 import { rpc } from '../../../daemons/kubo/kubo-rpc.ts';
+import { writeDurably } from '../../../system/durable-file.ts';
 import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 
@@ -24,8 +25,12 @@ const specSchema = z.object({
 });
 const usualSharding = '/repo/flatfs/shard/v1/next-to-last/2';
 
-/** null if there is no such file. */
-export type ReadBlockFile = (key: BlockKey) => Promise<Uint8Array | null>;
+export interface RepoFiles {
+  /** null if there is no such file. */
+  read(key: BlockKey): Promise<Uint8Array | null>;
+  /** Replaces the file in one step, as kubo itself writes it. */
+  replace(key: BlockKey, bytes: Uint8Array): Promise<void>;
+}
 
 const jsonIn = async (file: string): Promise<unknown> => JSON.parse(await readFile(file, 'utf8'));
 
@@ -33,7 +38,7 @@ const jsonIn = async (file: string): Promise<unknown> => JSON.parse(await readFi
 export async function openRepoFiles(
   client: DaemonClient,
   { folder, signal }: { readonly folder: string | undefined; readonly signal: AbortSignal },
-): Promise<ReadBlockFile | null> {
+): Promise<RepoFiles | null> {
   if (!isLoopback(bareHostOf(new URL(client.url)))) return null;
   try {
     const named = async (): Promise<string> =>
@@ -47,7 +52,10 @@ export async function openRepoFiles(
     // A file's name is the key without its multibase prefix.
     const fileOf = (key: BlockKey): string =>
       join(repo, blocks.path, key.slice(-3, -1), `${key.slice(1)}.data`);
-    return (key) => readFile(fileOf(key)).catch(() => null);
+    return {
+      read: (key) => readFile(fileOf(key)).catch(() => null),
+      replace: (key, bytes) => writeDurably(fileOf(key), bytes),
+    };
   } catch {
     return null;
   }

@@ -1,7 +1,7 @@
 /** When a store counts as one that fails every write. */
 import { expect, test } from 'vitest';
 import type { BlockFiles } from '../../../../src/content/stores/embedded/block-files.ts';
-import { watchWrites } from '../../../../src/content/stores/write-watch.ts';
+import { PostponedWrite, watchWrites } from '../../../../src/content/stores/write-watch.ts';
 
 const [small, large] = [new Uint8Array(10), new Uint8Array(300_000)];
 
@@ -10,6 +10,7 @@ function storeWith(freeBytes = 1e9) {
   const files: Pick<BlockFiles, 'write'> = {
     write: async () => {
       const { code } = state;
+      if (code === 'postponed') throw new PostponedWrite('damaged', 'it is tried again');
       if (code) throw Object.assign(new Error(code), { code, syscall: 'open', path: '/tmp' });
     },
   };
@@ -29,6 +30,13 @@ test('three failures in a row count, until a write of that kind succeeds', async
   expect(await write(large, 'EROFS')).toBe("/tmp can't be used: read-only file system");
   expect(await write(small)).not.toBeNull();
   expect(await write(large)).toBeNull();
+});
+
+test('a postponed repair is neither a failure nor a success', async () => {
+  const { write } = storeWith();
+  expect(await write(large, 'postponed', 5)).toBeNull();
+  await write(large, 'EROFS', 3);
+  expect(await write(large, 'postponed')).toContain('read-only');
 });
 
 test('old failures are forgotten', async () => {
