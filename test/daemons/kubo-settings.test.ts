@@ -51,6 +51,17 @@ test('removed settings are undone, and those without effect are named', async ()
   expect(await prepared({})).toEqual(before);
 });
 
+test("the agent's repo checks what it reads, unless a setting says otherwise", async () => {
+  const checks = async (options: DaemonOptions) =>
+    valueAt(await prepared(options), 'Datastore.HashOnRead');
+  expect(await checks({})).toBe(true);
+  expect(await checks({ settings: { 'Datastore.HashOnRead': false } })).toBe(false);
+  expect(await checks({})).toBe(true);
+  // Earlier releases left it off.
+  await ipfsIn(folder, 'config', '--json', 'Datastore.HashOnRead', 'false');
+  expect(await checks({})).toBe(true);
+});
+
 test('a value that a user has changed in kubo since stays', async () => {
   await prepared({ settings: { 'Gateway.RootRedirect': '/ours' } });
   await ipfsIn(folder, 'config', 'Gateway.RootRedirect', '/theirs');

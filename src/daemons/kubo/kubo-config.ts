@@ -122,6 +122,19 @@ function syncSettings({ Datastore }: KuboConfig): JsonObject {
     : {};
 }
 
+/** By default kubo serves a corrupt block to `ipfs cat`, its gateway and its peers. */
+const checkSettings: JsonObject = { 'Datastore.HashOnRead': true };
+
+/** Whether a repo of the agent's lacks that check, although no setting turns it off. */
+export function lacksHashOnRead(
+  config: KuboConfig,
+  { settings }: DaemonContext['options'],
+): boolean {
+  return (
+    config.Datastore.HashOnRead !== true && !/HashOnRead/i.test(JSON.stringify(settings ?? {}))
+  );
+}
+
 /** Without the ranges that hold an address of this machine. */
 function withoutOwn(ranges: readonly string[]): string[] {
   const own = networkedAddresses(os.networkInterfaces());
@@ -210,7 +223,7 @@ export function wantedConfig(
   const addresses = movesSwarm ? withSwarmPort(listed, swarm) : listed;
   const overTcp = addresses.filter(isOverTcp);
   const next = applied(current, [
-    how.ours ? { ...roleSettings(how.role), ...neighbourSettings(current) } : {},
+    how.ours ? { ...roleSettings(how.role), ...neighbourSettings(current), ...checkSettings } : {},
     how.ours && how.diskBytes > 0 && !options.storageMax
       ? diskSettings(how.diskBytes, isStore)
       : {},

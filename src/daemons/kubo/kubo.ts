@@ -28,8 +28,9 @@ import { isHeld } from '../lock-file.ts';
 import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
+import type { Timings } from '../timings.ts';
 import { keptConfinement, keyNoteName } from './confinement.ts';
-import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
+import { keptPorts, lacksHashOnRead, prepareRepo, readKuboConfig } from './kubo-config.ts';
 import { isOnThisMachine, type KuboNetwork, networkOf } from './kubo-network.ts';
 import { damageIn, mendConfig } from './kubo-repair.ts';
 import {
@@ -171,9 +172,11 @@ function readRepo({ folder, options }: DaemonContext) {
   const hasKey = existsSync(join(folder, 'swarm.key'));
   const config = readKuboConfig(folder);
   const spec = JSON.stringify(config?.Datastore.Spec ?? '');
+  const isAgents = existsSync(join(folder, madeByAgent));
   return {
     peerId: config?.Identity.PeerID ?? null,
-    isAgents: existsSync(join(folder, madeByAgent)),
+    isAgents,
+    readsUnchecked: isAgents && config !== null && lacksHashOnRead(config, options),
     datastore:
       ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => spec.includes(kind)) ?? null,
     api: firstUrl(config?.Addresses.API),
@@ -192,6 +195,12 @@ const outsidePeerProblem = (address: string): Finding['problems'][number] => ({
     `its network is local, but a peer at ${address.slice(0, 100)} can read its content; ` +
     'run `bellwether daemon restart ipfs`',
 });
+
+/** Only a kubo that has outlived an agent of an earlier release has this problem. */
+const uncheckedProblem: Finding['problems'][number] = {
+  code: outdatedEverywhere,
+  text: 'it was started without Datastore.HashOnRead',
+};
 
 function findingOf(
   probe: KuboProbe,
@@ -238,6 +247,8 @@ export interface KuboDeps {
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
   readonly kuboWrites?: KuboWrites;
+  /** The times of the content engine's calls. */
+  readonly kuboCalls?: Timings;
   /** Text of the cluster's network key file; null: this node has none yet. */
   readonly networkKey: () => Promise<string | null>;
 }
@@ -328,6 +339,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
       ? probe.peerAddresses.find((one) => !isOnThisMachine(one))
       : undefined;
     const network = outside === undefined ? own?.network : own?.outerNetwork;
+    const callMs = deps.kuboCalls?.typicalMs() ?? null;
     const found = findingOf(probe, stock.now(), {
       api_address: client.url,
       gateway_address: own?.gateway ?? null,
@@ -336,11 +348,13 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
       agents_repo: own?.isAgents ?? false,
       config_profile: context === null ? null : 'server',
       private_network: own?.isPrivate ?? null,
+      ...(callMs !== null && { call_ms: callMs }),
     });
     const problems = [
       outside === undefined ? null : outsidePeerProblem(outside),
       kuboWrites.problem(client, freeBytes),
       ...found.problems,
+      own?.readsUnchecked ? uncheckedProblem : null,
       own?.isPrivate ? await keyProblem(own.context) : null,
     ];
     return { ...found, problems: problems.filter((problem) => problem !== null) };
@@ -365,6 +379,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
     identityIn: (folder) => readKuboConfig(folder)?.Identity.PeerID ?? null,
     prepare: async (context, signal) => {
       stock.retry();
+      deps.kuboCalls?.reset();
       kuboWrites.note(null);
       const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);
