@@ -216,6 +216,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
       }),
     ],
     daemons: daemons.views,
+    judgeDaemon: daemons.judge,
     figures: createGossipedFigures(() => ({
       daemons: daemons.views(),
       replication: replication()?.summary() ?? null,

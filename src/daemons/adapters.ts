@@ -6,9 +6,11 @@ import type { Federation } from './cluster/federation.ts';
 import { createClusterFollowAdapter } from './cluster/follow.ts';
 import type { ForeignPeers } from './cluster/foreign-peers.ts';
 import { createClusterServiceAdapter } from './cluster/service.ts';
+import type { Endpoint } from './daemon-client.ts';
 import { createKubo } from './kubo/kubo.ts';
 import type { KuboWrites } from './kubo/kubo-writes.ts';
 import { createLotus } from './lotus/lotus.ts';
+import type { Timings } from './timings.ts';
 
 /** The parts of the node that adapters may use. */
 export interface AdapterDeps {
@@ -16,6 +18,9 @@ export interface AdapterDeps {
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
   readonly kuboWrites?: KuboWrites;
+  readonly kuboCalls?: Timings;
+  /** The endpoint of this node's kubo; null: it is off. */
+  readonly kuboEndpoint?: () => Endpoint | null;
   /** Host that swarms listen on. */
   readonly swarmHost: string;
   /** Text of the cluster's network key file; null: this node has none yet. */

@@ -60,6 +60,9 @@ export const outdatedEverywhere = 'outdated-everywhere';
 /** Problem code for a kubo whose datastore keeps a write error although its disk has room. */
 export const stuck = 'stuck';
 
+/** Problem code for a daemon that answers, but much too slowly. */
+export const slow = 'slow';
+
 /** Problem code for a state that the comparison with the other members' chains has found. */
 export const chainProblem = (state: string): string => `chain-${state}`;
 

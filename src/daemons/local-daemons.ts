@@ -5,6 +5,7 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
@@ -12,7 +13,8 @@ import { type DaemonType, daemonTypes } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { type Role, rightsOf } from '../wire/member.ts';
 import { type AdapterDeps, adapterFactories } from './adapters.ts';
-import type { Daemon, DaemonView, Remarks } from './api.ts';
+import type { Daemon, DaemonView, Problem, Remarks } from './api.ts';
+import type { Endpoint } from './daemon-client.ts';
 import { type ConfigFile, followEditedOptions } from './edited-options.ts';
 import { createExternalDaemon } from './external-daemon.ts';
 import { createKuboWrites } from './kubo/kubo-writes.ts';
@@ -21,6 +23,10 @@ import { createOffDaemon } from './off-daemon.ts';
 import type { DaemonMode, DaemonsConfig } from './options.ts';
 import type { SupervisePolicy } from './supervise/api.ts';
 import { type DaemonTimeouts, timeoutsOf } from './timeouts.ts';
+import { createTimings } from './timings.ts';
+
+/** An idle engine makes no calls, so the times of its last ones expire. */
+const callsLastMs: Ms = 60_000;
 
 export interface DaemonsDeps {
   readonly config: { readonly daemons: DaemonsConfig; readonly workersMayLead: boolean };
@@ -39,6 +45,10 @@ export interface Daemons {
   one(type: string): Daemon;
   /** Replaces what this daemon's view shows beside the result of its probe. */
   remark(type: DaemonType, remarks: Remarks): void;
+  /** Replaces the problems that the health monitor has found with this daemon. */
+  judge(type: DaemonType, problems: readonly Problem[]): void;
+  /** Takes the time of one of the content engine's calls to kubo. */
+  noteCall(ms: Ms): void;
   /** Takes the disk error with which kubo has failed a pin, or null once it pins again. */
   notePin(error: string | null): void;
   start(): Promise<void>;
@@ -87,21 +97,29 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   const ports = new Map<DaemonType, () => Readonly<Record<string, number>>>();
   const needs = new Map<DaemonType, readonly DaemonType[]>();
   const remarks = new Map<DaemonType, readonly Remarks[]>();
+  const verdicts = new Map<DaemonType, readonly Problem[]>();
   const nextOptionsOf = followEditedOptions(config.daemons, deps.configFile);
   const kuboWrites = createKuboWrites();
+  const kuboCalls = createTimings(callsLastMs);
+  const kuboEndpoint = (): Endpoint | null => one('ipfs').endpoint();
 
   function make(type: DaemonType): Daemon {
     const options = config.daemons[type] ?? {};
     const node = { role: deps.adapters.role, workersMayLead: config.workersMayLead };
     const mode = modeOfRole(type, options.mode ?? 'off', node);
-    const adapter = adapterFactories[type]({ ...deps.adapters, kuboWrites });
+    const adapter = adapterFactories[type]({
+      ...deps.adapters,
+      kuboWrites,
+      kuboCalls,
+      kuboEndpoint,
+    });
     if (mode === 'off') return createOffDaemon(type, adapter);
     const common = {
       adapter,
       options,
       clock,
       checkMs: config.daemons.checkMs,
-      remarks: () => remarks.get(type) ?? [],
+      remarks: () => [...(remarks.get(type) ?? []), { problems: verdicts.get(type) ?? [] }],
       emit: deps.event,
       onFailure: deps.onFailure,
     };
@@ -160,7 +178,9 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     views: () => daemons.map((daemon) => daemon.view()),
     one,
     remark: (type, given) => void remarks.set(type, [given]),
+    judge: (type, problems) => void verdicts.set(type, problems),
     notePin: kuboWrites.note,
+    noteCall: kuboCalls.note,
     start: () => {
       starting ??= startAll();
       return starting;

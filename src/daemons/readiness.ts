@@ -3,7 +3,7 @@
  * for a no: a load balancer counts failures itself, and the supervisor waits minutes for Lotus.
  */
 import type { Answer } from '../wire/answers/answer.ts';
-import { chainProblem, type DaemonView, stuck } from './api.ts';
+import { chainProblem, type DaemonView, slow, stuck } from './api.ts';
 
 /** With these problems a daemon answers, but its state is unknown or it takes no connection. */
 const disabling = ['unauthorized', 'file-limit'];
@@ -42,4 +42,17 @@ export function readinessOf(daemon: DaemonView, kubo: DaemonView): Answer<'Daemo
   const needsKubo = daemon.type.startsWith('ipfs_cluster_') && kubo.mode !== 'off';
   const unmet = [...unmetBy(daemon), ...(needsKubo && unmetBy(kubo).length > 0 ? ['kubo'] : [])];
   return { ready: unmet.length === 0, unmet };
+}
+
+/** A balancer should also avoid a slow daemon. For the fleet's restarts, that one still serves. */
+export function balancerReadinessOf(
+  daemon: DaemonView,
+  kubo: DaemonView,
+): Answer<'DaemonReadiness'> {
+  const { unmet } = readinessOf(daemon, kubo);
+  const used = daemon.type.startsWith('ipfs_cluster_') ? [daemon, kubo] : [daemon];
+  const isSlow = used.some(({ finding }) => finding?.problems.some(({ code }) => code === slow));
+  return isSlow && unmet.length === 0
+    ? { ready: false, unmet: ['fast'] }
+    : { ready: unmet.length === 0, unmet };
 }

@@ -48,6 +48,7 @@ const passing = [
   'kubo-unreachable',
   'pins-not-listed',
   'pins-failed',
+  'pins-stalled',
   'leader-disconnected',
   outdated,
 ];
@@ -70,7 +71,11 @@ const lastingMs: Ms = 30_000;
 const externalAloneMs: Ms = 18_000;
 const remedies = new Map([
   ['leader-disconnected', 'check that one runs, the swarm port and the secret'],
-  ['pins-failed', '`ipfs-cluster-ctl recover --local` on that machine retries at once'],
+  [
+    'pins-failed',
+    '`ipfs-cluster-ctl recover --local` on that machine retries at once; ' +
+      'remove a pin that nobody can fetch',
+  ],
 ]);
 
 const isHalted = ({ finding }: DaemonView): boolean =>

@@ -1,8 +1,10 @@
 /** Assembles and starts the health monitor of a started node, and registers its metrics. */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';
+import type { Daemons } from '../daemons/local-daemons.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import { every } from '../system/ticks.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
 import { createDaemonEvaluator } from './daemon-health.ts';
@@ -11,6 +13,7 @@ import { voterLinksField } from './mesh-stats.ts';
 import { createHealthWatch, type HealthWatchDeps } from './monitor.ts';
 import { createResources } from './resources.ts';
 import { dialableOf } from './rules/dialable.ts';
+import { createSlownessWatch } from './slow-daemons.ts';
 
 export interface StartHealthDeps
   extends Omit<HealthWatchDeps, 'resources' | 'extraFields' | 'daemons'> {
@@ -20,6 +23,7 @@ export interface StartHealthDeps
   readonly dialOutOnly: boolean;
   readonly leaseMs: Ms;
   readonly daemons: () => readonly DaemonView[];
+  readonly judgeDaemon: Daemons['judge'];
   readonly figures: () => HealthGossip['figures'];
   readonly gateway: () => HealthGossip['gateway'] | null;
   readonly chain: () => HealthGossip['chain'] | null;
@@ -27,6 +31,7 @@ export interface StartHealthDeps
 }
 
 const fileCharactersMax = 256;
+const compareEveryMs: Ms = 1000;
 
 function networkKeysReport({
   networkKeys,
@@ -97,6 +102,24 @@ function registerMetrics({ metrics, node, daemons }: StartHealthDeps, watch: Hea
   );
 }
 
+/** Returns the function that ends the comparisons. */
+function compareDaemons(deps: StartHealthDeps, watch: HealthWatch): () => void {
+  const { node, clock } = deps;
+  if (deps.daemons().every(({ mode }) => mode === 'off')) return () => undefined;
+  const problemsOf = createSlownessWatch(() =>
+    node.directory
+      .configuration()
+      .members.filter(({ peerId }) => peerId !== node.self)
+      .map(({ peerId }) => watch.of(peerId))
+      .filter(({ state }) => state === 'alive')
+      .map(({ record }) => record?.figures),
+  );
+  return every(compareEveryMs, () => {
+    for (const [type, problems] of problemsOf(deps.daemons(), clock.now().monoMs))
+      deps.judgeDaemon(type, problems);
+  });
+}
+
 export function startHealth(deps: StartHealthDeps): HealthWatch {
   const { node, clock, event } = deps;
   const judge = createDaemonEvaluator();
@@ -128,10 +151,12 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
   registerMetrics(deps, watch);
   watch.start();
   dialBack.start();
+  const stopComparing = compareDaemons(deps, watch);
   return {
     ...watch,
     stop: async () => {
       dialBack.stop();
+      stopComparing();
       await watch.stop();
     },
   };

@@ -1,6 +1,7 @@
 /** Collects the numbers that the history keeps and that a node gossips for the alert rules. */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';
+import { timeFigures } from '../health/slow-daemons.ts';
 import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
@@ -71,6 +72,7 @@ function gossipedFigures(input: GossipInput): Figures {
     follower_connected,
     follower_pins_missing,
     cluster_pins,
+    ...timeFigures(input.daemons),
     bytes_stored: input.replication?.bytesStored,
     bytes_free: input.isRoomUnknown ? null : input.replication?.bytesFree,
     reserve_bytes: input.reserveBytes,

@@ -47,6 +47,8 @@ export const healthReasonText = phrasesOf({
   'daemon-pinset-behind': 'it lacks some pins',
   'daemon-cut-off': 'it is cut off from the other members',
   'daemon-unwritable': 'it takes no pin',
+  'daemon-slow': 'it answers slowly',
+  'daemon-pins-stalled': 'it has pins that make no progress',
   'daemon-restarting': 'it is being restarted as planned',
   'daemon-problem-lasts': 'it has a problem that lasts',
 });

@@ -8,7 +8,7 @@ import { openMarkFile } from '../../src/fleet/federation/mark-file.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { addFile } from './add-file.ts';
-import { createDaemonCluster } from './daemon-cluster.ts';
+import { createDaemonCluster, type DaemonClusterOptions } from './daemon-cluster.ts';
 
 export const service = 'ipfs_cluster_service';
 export const poll = <T>(ask: () => Promise<T>) =>
@@ -16,12 +16,16 @@ export const poll = <T>(ask: () => Promise<T>) =>
 
 export type SharedFleet = Awaited<ReturnType<typeof createSharedFleet>>;
 
-export async function createSharedFleet(names: readonly string[]) {
+export async function createSharedFleet(
+  names: readonly string[],
+  more: Pick<DaemonClusterOptions, 'daemonsOf'> = {},
+) {
   const cluster = await createDaemonCluster({
     names,
     workersMayLead: false,
     engine: 'ipfs-cluster',
     more: { index: { enabled: false } },
+    ...more,
   });
 
   async function call(node: string, type: string, path: string, method = 'POST') {

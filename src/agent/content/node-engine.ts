@@ -84,7 +84,7 @@ async function recoverFailed(daemons: Pick<Daemons, 'one'>, isEngine: boolean): 
 
 export interface NodeEngineDeps extends Pick<Context, 'config' | 'folder' | 'event' | 'onFailure'> {
   readonly node: Pick<Node, 'networkKeys' | 'member' | 'directory' | 'certificate'>;
-  readonly daemons: Pick<Daemons, 'one' | 'notePin'>;
+  readonly daemons: Pick<Daemons, 'one' | 'notePin' | 'noteCall'>;
   readonly features: Features;
   readonly onKubo: (link: KuboLink) => void;
   readonly members: MemberFacts;
@@ -125,6 +125,7 @@ export function createNodeEngine(
       report: (reported) => {
         report(reported);
         if (reported.type === 'content-kubo-pin') deps.daemons.notePin(reported.error);
+        if (reported.type === 'content-kubo-call') deps.daemons.noteCall(reported.ms);
         if (reported.type === 'content-pin-lost' && name === 'ipfs-cluster')
           recoverPin(reported.cid).catch((error) =>
             deps.onFailure('a pin was not recovered', error),

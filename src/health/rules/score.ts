@@ -60,6 +60,9 @@ export const deductions = {
   // Too few to move the leadership, because a firewall may cut off all members alike.
   'daemon-cut-off': 50,
   'daemon-unwritable': 75,
+  'daemon-slow': 50,
+  // All peers share a pinset, so this must not move the leadership.
+  'daemon-pins-stalled': 20,
   'daemon-restarting': 0,
   // The problem that lasts has its own deduction.
   'daemon-problem-lasts': 0,

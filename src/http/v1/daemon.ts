@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { readinessOf } from '../../daemons/readiness.ts';
+import { balancerReadinessOf } from '../../daemons/readiness.ts';
 import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
 import {
   actMsMax,
@@ -133,7 +133,10 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
       },
       handle: ({ params }, { reply }) => {
         const { daemons } = agent;
-        const answer = readinessOf(daemons.one(typeOf(params)).view(), daemons.one('ipfs').view());
+        const answer = balancerReadinessOf(
+          daemons.one(typeOf(params)).view(),
+          daemons.one('ipfs').view(),
+        );
         if (!answer.ready) reply.code(503);
         return answer;
       },

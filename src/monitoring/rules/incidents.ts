@@ -22,6 +22,7 @@ import { backupIncidents } from './backup-incidents.ts';
 import { chainIncidents } from './chain-incidents.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
+import { workRemedies } from './daemon-work.ts';
 
 export type Incident = Answer<'Incident'>;
 
@@ -448,6 +449,7 @@ const daemonRemedies = new Map([
     'Open that port between the machines, and check that they use the same key or secret.',
   ],
   ['daemon-pinset-behind', 'Check its disk, its log and which peers it trusts.'],
+  ...workRemedies,
   ['daemon-problem-lasts', null],
 ]);
 

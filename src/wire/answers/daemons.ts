@@ -86,7 +86,7 @@ export const DaemonList = z.object({ daemons: z.array(Daemon) });
 export const DaemonReadiness = z.object({
   ready: flag,
   unmet: texts.describe(
-    'Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain` and `kubo`',
+    'Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain`, `kubo` and `fast`',
   ),
 });
 export const DaemonLogs = z.object({ lines: texts, cursor: text });
