@@ -4277,7 +4277,10 @@ export interface Daemon {
 }
 export interface DaemonReadiness {
   ready: boolean;
-  /** Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain` and `kubo` */
+  /**
+   * Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain`, `kubo` and
+   * `fast`
+   */
   unmet: string[];
 }
 export interface DaemonLogs {
