@@ -1,13 +1,10 @@
 /** Measures how long a daemon takes to answer, without the time that this thread was busy. */
 import { performance as real } from 'node:perf_hooks';
 import type { Ms } from '../base/brand.ts';
+import { medianOf } from '../base/median.ts';
 
 const samplesMax = 9;
 const samplesMin = 5;
-
-/** The lower median, or 0 without values. */
-export const medianOf = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? 0;
 
 /**
  * Passes the idle time of the event loop during a successful call to `note`. An overloaded agent

@@ -102,53 +102,30 @@ describe.each([
     expect(reports()).toEqual({ found: 1, repaired: 1 });
   });
 
-  test.runIf(!hashOnRead)(
-    "postpones a repair while a user's pin holds kubo's lock, and names that pin",
-    async () => {
-      const theirs = await store.ipfsAdd(110, 600_000, '--pin=false');
-      const [, leaf = ''] = await store.blocksOf(theirs);
-      await store.rpc(`block/rm?arg=${leaf}`);
-      const ended = new AbortController();
-      onTestFinished(() => ended.abort());
-      const how = { method: 'POST', signal: ended.signal };
-      // Its first line of progress comes after half a second, and a repair heeds it after two.
-      const pinning = await fetch(
-        `${store.kubo.url}/api/v0/pin/add?arg=${theirs}&progress=true`,
-        how,
-      );
-      let lines = 0;
-      for await (const _ of pinning.body?.values({ preventCancel: true }) ?? [])
-        if (++lines > 4) break;
-      const cid = await corruptCopy(10);
-      await poll(() => statusOf(store.engine, cid)).toMatchObject({
-        attempts: expect.toSatisfy((attempts: number) => attempts >= 4),
-        lastError: expect.stringContaining(`\`ipfs pin add ${theirs}\` runs`),
-      });
-      ended.abort();
-      await expectRepair(cid, 10);
-      expect(store.eventsOf('content-unwritable')).toEqual([]);
-    },
-  );
-
-  test.runIf(hashOnRead)(
-    'pins a folder although a file that it shares is corrupt and was not read yet',
-    async () => {
-      const { engine, plain } = store;
-      const shared = bytesOf(11, 2_200_000);
-      const file = await add(plain, 11, shared.length);
-      const folder = await plain.add(
-        entriesOf({ 'd/a': shared, 'd/b': bytesOf(12, 10) }),
-        () => undefined,
-      );
-      await pinHere(engine, file);
-      const [, leaf = ''] = await store.blocksOf(file);
-      store.corrupt(leaf);
-      engine.pin(folder.cid);
-      await poll(() => stateOf(engine, folder.cid)).toBe('pinned');
-      expect(await store.blocksOf(folder.cid)).toContain(leaf);
-      expect(reports()).toEqual({ found: 1, repaired: 1 });
-    },
-  );
+  test("postpones a repair while a user's pin holds kubo's lock, and names that pin", async () => {
+    const theirs = await store.ipfsAdd(110, 600_000, '--pin=false');
+    const [, leaf = ''] = await store.blocksOf(theirs);
+    await store.rpc(`block/rm?arg=${leaf}`);
+    const ended = new AbortController();
+    onTestFinished(() => ended.abort());
+    const how = { method: 'POST', signal: ended.signal };
+    // Its first line of progress comes after half a second, and a repair heeds it after two.
+    const pinning = await fetch(
+      `${store.kubo.url}/api/v0/pin/add?arg=${theirs}&progress=true`,
+      how,
+    );
+    let lines = 0;
+    for await (const _ of pinning.body?.values({ preventCancel: true }) ?? [])
+      if (++lines > 4) break;
+    const cid = await corruptCopy(10);
+    await poll(() => statusOf(store.engine, cid)).toMatchObject({
+      attempts: expect.toSatisfy((attempts: number) => attempts >= 4),
+      lastError: expect.stringContaining(`\`ipfs pin add ${theirs}\` runs`),
+    });
+    ended.abort();
+    await expectRepair(cid, 10);
+    expect(store.eventsOf('content-unwritable')).toEqual([]);
+  });
 
   test('never shows content as pinned that was corrupt in kubo before', async () => {
     const { engine } = store;
@@ -173,4 +150,21 @@ describe.each([
     expect(await add(store.engine, seed)).toBe(cid);
     expect(readFileSync(store.fileOf(cid))).toEqual(bytesOf(seed, 1000));
   });
+});
+
+test('with HashOnRead, a pin finds and repairs a corrupt block that it shares', async () => {
+  const store = await openKuboStore('kubo', true);
+  onTestFinished(store.lab.close);
+  const { engine, plain } = store;
+  const shared = bytesOf(11, 2_200_000);
+  const file = await add(plain, 11, shared.length);
+  const entries = entriesOf({ 'd/a': shared, 'd/b': bytesOf(12, 10) });
+  const folder = await plain.add(entries, () => undefined);
+  await pinHere(engine, file);
+  const [, leaf = ''] = await store.blocksOf(file);
+  store.corrupt(leaf);
+  engine.pin(folder.cid);
+  await poll(() => stateOf(engine, folder.cid)).toBe('pinned');
+  expect(await store.blocksOf(folder.cid)).toContain(leaf);
+  expect(store.eventsOf('damage-repaired')).toHaveLength(1);
 });

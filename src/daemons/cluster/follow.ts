@@ -13,6 +13,7 @@ import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient, Endpoint } from '../daemon-client.ts';
+import { restAfterListing } from '../listing-pace.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -34,7 +35,7 @@ import {
 } from './home.ts';
 import { isAgentsHome } from './ownership.ts';
 import { watchPeerPins } from './peer-pins.ts';
-import { createPinProbe, restMsPerPin } from './pin-probe.ts';
+import { createPinProbe } from './pin-probe.ts';
 import { pingingPeers } from './rest.ts';
 import { rebroadcast } from './template.ts';
 
@@ -139,7 +140,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
   const pins = watchPeerPins(deps.kuboEndpoint);
   const wanted = createPinProbe(
     (_, ...how) => federation.expectedPins(...how),
-    (now, before) => (now !== null && now.size === before?.size ? now.size * restMsPerPin : 0),
+    (now, before) => (now !== null && now.size === before?.size ? restAfterListing(now.size) : 0),
   );
   let foreign: Foreign | null = null;
   let lastSynced: string | null = null;

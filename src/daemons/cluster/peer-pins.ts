@@ -9,7 +9,8 @@ import { plural } from '../../base/words.ts';
 import type { Finding, Problem } from '../api.ts';
 import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.ts';
 import { wantedBlocks } from '../kubo/kubo-rpc.ts';
-import { createPinProbe, restMsPerPin } from './pin-probe.ts';
+import { restAfterListing } from '../listing-pace.ts';
+import { createPinProbe } from './pin-probe.ts';
 import { createStallWatch } from './pin-stalls.ts';
 import { askId, type ClusterId, countsOf, lost, ownPins, ownQueue, ownState } from './rest.ts';
 
@@ -108,7 +109,7 @@ async function listWhole(
 function restMsAfter(listing: Listing, before: Listing | null): Ms {
   const isSteady =
     listing.problems.length === 0 && isDeepStrictEqual(listing.counts, before?.counts);
-  return isSteady ? listing.states.size * restMsPerPin : 0;
+  return isSteady ? restAfterListing(listing.states.size) : 0;
 }
 
 /** `kubo` returns the endpoint of this node's kubo, or null if the agent knows none. */

@@ -21,8 +21,6 @@ type AskPins<T> = (
 const everyMs: Ms = 3000;
 /** The pause after a listing is at least this multiple of its duration. */
 const restShare = 19;
-/** A pinset at rest is listed again after this long for each of its pins. */
-export const restMsPerPin: Ms = 30;
 /** Idle timeout. ipfs-cluster reads all of kubo's pins before it sends the first line. */
 const silentMsMax: Ms = 45_000;
 const waitMsMax: Ms = 1500;

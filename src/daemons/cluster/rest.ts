@@ -83,7 +83,7 @@ export async function askId(
   return id;
 }
 
-/** Returns a function that reads the states of this peer's pins. It calls `onPart` as data arrives. */
+/** Makes a reader of the states of this peer's pins. It calls `onPart` as data arrives. */
 const statesBy =
   (filter?: string) =>
   async (

@@ -7,7 +7,7 @@ import type { Ms } from '../../base/brand.ts';
 import { listOf, plural } from '../../base/words.ts';
 import type { DaemonView, Problem } from '../../daemons/api.ts';
 import type { FederationPeer } from '../../daemons/cluster/federation.ts';
-import { restMsPerPin } from '../../daemons/cluster/pin-probe.ts';
+import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { MemberHealth } from '../../health/api.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 
@@ -19,7 +19,7 @@ const externalApartMs: Ms = 18_000;
 /** Longer than a managed peer takes to hear of a change that it has missed. */
 const behindMs: Ms = 35_000;
 /** A large pinset is counted less often. */
-const behindMsPerPin: Ms = 10 + restMsPerPin;
+const behindMsPerPin: Ms = 10;
 
 export interface PeerWatchDeps {
   readonly node: () => {
@@ -85,7 +85,8 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     const wanted = health?.record?.figures?.cluster_pins ?? 0;
     const lacks = typeof own === 'number' && own < wanted;
     const forMs = unchangedMs(`${type} behind`, lacks ? `${own} ${wanted}` : null);
-    if (forMs - (health?.recordAgeMs ?? 0) < behindMs + wanted * behindMsPerPin) return [];
+    const countedMs = wanted * behindMsPerPin + restAfterListing(wanted);
+    if (forMs - (health?.recordAgeMs ?? 0) < behindMs + countedMs) return [];
     return [
       { code: 'pinset-behind', text: `it knows ${own} of the leader's ${plural(wanted, 'pin')}` },
     ];

@@ -5,7 +5,7 @@
  * below the limit, so a loaded machine does not flap.
  */
 import type { Ms } from '../../base/brand.ts';
-import { medianOf } from '../../daemons/timings.ts';
+import { medianOf } from '../../base/median.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 
 /** The facts of a daemon that hold a typical time. */

@@ -8,7 +8,7 @@ export const workRemedies: readonly [code: string, remedy: string][] = [
   ],
   [
     'daemon-pins-stalled',
-    'No peer of its kubo sends their blocks. They delay other pins, and can delay `bellwether gc`. ' +
+    'No peer of its kubo sends their blocks. They can delay other pins and `bellwether gc`. ' +
       'Bring their content online, or remove them with `bellwether pin rm CID`, or with ' +
       '`ipfs-cluster-ctl pin rm CID` if only ipfs-cluster has them.',
   ],

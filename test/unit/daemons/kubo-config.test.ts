@@ -81,13 +81,13 @@ test('in a repo of ours the role sets the limits, and the operator has the last 
 test('a repo of ours may grow with its disk, or as far as the operator says', () => {
   const store = (options: { storageMax?: number }, diskBytes = 8e12) =>
     wantedConfig(current, { options, ports }, { ...inOurs, diskBytes }).Datastore;
-  const GCPeriod = '1h';
+  const usual = { GCPeriod: '1h', HashOnRead: true };
   // The agent's own store has the same blocks on that disk.
-  expect(store({})).toEqual({ GCPeriod, StorageMax: '8000000000000B', StorageGCWatermark: 40 });
-  const asked = { GCPeriod, StorageMax: '5000000B', StorageGCWatermark: 85 };
+  expect(store({})).toEqual({ ...usual, StorageMax: '8000000000000B', StorageGCWatermark: 40 });
+  const asked = { ...usual, StorageMax: '5000000B', StorageGCWatermark: 85 };
   expect(store({ storageMax: 5_000_000 })).toEqual(asked);
   // A disk that doesn't tell its size: kubo's own limit stays.
-  expect(store({}, 0)).toEqual({ GCPeriod, StorageGCWatermark: 85 });
+  expect(store({}, 0)).toEqual({ ...usual, StorageGCWatermark: 85 });
 });
 
 test.each<Settings>([

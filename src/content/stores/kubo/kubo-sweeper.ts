@@ -179,7 +179,7 @@ export function createKuboSweeper(deps: SweeperDeps) {
       if (tries === 1 && !wasCancelled)
         throw new AgentError(
           'unavailable',
-          `kubo is adding or pinning, so it was not collected; try again after \`ipfs ${obstacle}\``,
+          `kubo is adding or pinning, so it was not collected; wait for \`ipfs ${obstacle}\``,
         );
       if (!(await awaitLull())) break;
     }
