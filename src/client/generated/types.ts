@@ -4427,6 +4427,7 @@ export interface CompatBackendInfo {
   pid?: number | null;
   peer_count?: number | null;
   pins_count?: number | null;
+  probe_ms?: number | null;
   problems?: {
     code: string;
     text: string;
@@ -4439,6 +4440,7 @@ export interface CompatBackendInfo {
   bandwidth_out?: number | null;
   counted_seconds_ago?: number | null;
   counted_at?: string | null;
+  call_ms?: number | null;
   datastore_type?: string | null;
   gateway_address?: string | null;
   config_profile?: string | null;

@@ -38,6 +38,7 @@ export const CompatBackendInfo = z.object({
   pid: someNumber,
   peer_count: someNumber,
   pins_count: someNumber,
+  probe_ms: someNumber,
   problems: z.array(z.object({ code: text, text })).optional(),
   notes: texts.optional(),
   // kubo.
@@ -48,6 +49,7 @@ export const CompatBackendInfo = z.object({
   bandwidth_out: someNumber,
   counted_seconds_ago: someNumber,
   counted_at: someText,
+  call_ms: someNumber,
   datastore_type: someText,
   gateway_address: someText,
   config_profile: someText,
