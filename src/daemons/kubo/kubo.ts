@@ -24,6 +24,7 @@ import { managedEndpoint, refusalFinding } from '../authorization.ts';
 import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { firstUrl } from '../listen-address.ts';
+import { restAfterListing } from '../listing-pace.ts';
 import { isHeld } from '../lock-file.ts';
 import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
@@ -38,6 +39,7 @@ import {
   type KuboProbe,
   type KuboStock,
   probeKubo,
+  repoStat,
   showConfig,
   takeStock,
 } from './kubo-rpc.ts';
@@ -125,10 +127,25 @@ export async function removeStale(
   for (const path of files) rmSync(path, { force: true });
 }
 
-async function count(client: DaemonClient, isExternal: boolean, signal: AbortSignal) {
+/** A large repo is walked again only after a rest. Its size is cheap to ask for. */
+async function countOrKeep(client: DaemonClient, last: Counted | null, signal: AbortSignal) {
   const atMs = Date.now();
+  if (last !== null && Math.abs(atMs - last.atMs) < restAfterListing(last.pins)) {
+    const { RepoSize: repoBytes, StorageMax: storageMax } = await repoStat(client, signal);
+    return { ...last, repoBytes, storageMax };
+  }
+  return { ...(await takeStock(client, signal)), atMs };
+}
+
+async function count(
+  client: DaemonClient,
+  isExternal: boolean,
+  last: Counted | null,
+  signal: AbortSignal,
+) {
   const config = isExternal ? await showConfig(client, signal) : null;
-  return { ...(await takeStock(client, signal)), atMs, network: config && networkOf(config, null) };
+  const stock = await countOrKeep(client, last, signal);
+  return { ...stock, network: config && networkOf(config, null) };
 }
 
 /** Counts the pins and size of one repo in the background of the probes. */
@@ -147,7 +164,9 @@ function createStock() {
       if (counting || performance.now() < nextMs) return;
       counting = true;
       const begunMs = performance.now();
-      withDeadline(stockMsMax, 'counting the repo', (signal) => count(client, isExternal, signal))
+      withDeadline(stockMsMax, 'counting the repo', (signal) =>
+        count(client, isExternal, stock, signal),
+      )
         .then(
           (counted) => {
             stock = counted;
