@@ -21,7 +21,12 @@ export const clusterDaemonAnswerSchema = z.looseObject({ leads: z.boolean() });
 export type ClusterDaemonAnswer = z.infer<typeof clusterDaemonAnswerSchema>;
 
 /** What does the leader's service want this peer of the cluster to hold? In the order of CIDs. */
-export const pinsetSchema = z.looseObject({ peerId, after: cid.nullable() });
+export const pinsetSchema = z.looseObject({
+  peerId,
+  after: cid.nullable(),
+  /** The asker's own pinset differed from the last answer. */
+  isDoubted: z.boolean().optional(),
+});
 export type PinsetRequest = z.infer<typeof pinsetSchema>;
 
 export const pinsetAnswerSchema = z.looseObject({

@@ -51,12 +51,13 @@ export interface Federation {
   leaderService(): string | null;
   /**
    * Returns the pins that the leader's service allocates to this follower; null: unknown. `onPart`
-   * is called for each page.
+   * is called for each page. `isDoubted` has the leader list its service again soon.
    */
   expectedPins(
     peerId: string,
     signal: AbortSignal,
     onPart: () => void,
+    isDoubted?: boolean,
   ): Promise<ReadonlySet<string> | null>;
   /** Where a follower of this node gets its configuration from. */
   templateUrl(): string;

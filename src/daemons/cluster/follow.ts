@@ -6,14 +6,22 @@
  * peers and has a valid ping metric.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { listenAddresses } from '../../base/tcp-address.ts';
 import { plural } from '../../base/words.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
-import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
+import {
+  type DaemonAdapter,
+  type DaemonContext,
+  type Finding,
+  type Launch,
+  outdatedEverywhere,
+} from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient, Endpoint } from '../daemon-client.ts';
 import { restAfterListing } from '../listing-pace.ts';
+import { createComparison, createDivergenceWatch } from './divergence.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -50,6 +58,7 @@ export interface ClusterFollowDeps {
 /** The folder of one followed cluster, below the folder of them all. */
 const homeOf = (context: Pick<DaemonContext, 'folder'>, name: string): string =>
   join(context.folder, name);
+const datastoreIn = (home: string): string => join(home, 'pebble');
 const socketIn = (home: string): string => join(home, 'api-socket');
 
 const at = 'daemons.ipfs_cluster_follow';
@@ -135,15 +144,33 @@ async function followForeign(
   return { name: foreign.clusterName, peerId, env };
 }
 
+/** The old pinset is kept. It may be the last record of pins that the services have lost. */
+async function setDatastoreAside(home: string): Promise<void> {
+  const datastore = datastoreIn(home);
+  if (!existsSync(datastore)) return;
+  await rm(`${datastore}.before`, { recursive: true, force: true });
+  await rename(datastore, `${datastore}.before`);
+}
+
+const divergedProblem = (cid: string): Finding['problems'][number] => ({
+  code: outdatedEverywhere,
+  text: `its pinset needs a new start, because it keeps differing from the leader's about ${cid}`,
+});
+
 export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapter {
   const { federation, foreignPeers, swarmHost } = deps;
   const pins = watchPeerPins(deps.kuboEndpoint);
+  /** The two lists have differed, so the leader should not rely on its own either. */
+  let isDoubted = false;
   const wanted = createPinProbe(
-    (_, ...how) => federation.expectedPins(...how),
+    (_, ...how) => federation.expectedPins(...how, isDoubted),
     (now, before) => (now !== null && now.size === before?.size ? restAfterListing(now.size) : 0),
   );
   let foreign: Foreign | null = null;
   let lastSynced: string | null = null;
+  const compare = createComparison();
+  const divergedPinOf = createDivergenceWatch();
+  let divergedPin: string | null = null;
 
   const nameFor = (context: Pick<DaemonContext, 'options'>): string =>
     foreignCluster(context.options)?.clusterName ?? federationName;
@@ -155,6 +182,8 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
       ? await followForeign(deps, context, foreign, signal)
       : await followOwn(deps, context, signal);
     const { name, env } = followed;
+    if (divergedPin !== null) await setDatastoreAside(homeOf(context, name));
+    divergedPin = divergedPinOf([], 0, performance.now());
     await removeStaleSocket(socketIn(homeOf(context, name)));
     const swarm = {
       CLUSTER_LISTENMULTIADDRESS: listenAddresses(swarmHost, context.ports.cluster ?? 0).join(),
@@ -207,9 +236,14 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     ]);
     const { states, counts } = listed;
     const target = expectedHere?.problems.length === 0 ? expectedHere.pins : null;
-    const missing = target === null || states === null ? null : missingOf(target, states);
+    const compared = target && states && compare({ wanted: target, states });
+    const missing = compared?.missing ?? null;
+    isDoubted = compared !== null && compared.unheard + compared.contradicted.length > 0;
     // Either list may be the older one.
-    if (missing) for (const list of [pins, wanted]) list.hurry();
+    if (missing || isDoubted) for (const list of [pins, wanted]) list.hurry();
+    const isOwn = context !== null && existsSync(datastoreIn(homeOf(context, federationName)));
+    const contradicted = isOwn && connected && listed.isListed ? compared?.contradicted : [];
+    divergedPin = divergedPinOf(contradicted ?? [], states?.size ?? 0, performance.now());
     const inSync = connected && missing === 0 && listed.isListed;
     if (inSync) lastSynced = new Date(deps.wallMs()).toISOString();
     const held = counts.find(([state]) => state === 'pinned')?.[1] ?? 0;
@@ -247,6 +281,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
           ? []
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...listed.problems,
+        ...(divergedPin === null ? [] : [divergedProblem(divergedPin)]),
         ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({
           code: 'bootstrap-peer-silent',
@@ -278,13 +313,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     shutdown: null,
     classify: classifyCluster,
     // A follower takes no lock of its own, but its datastore does.
-    lockFile: (context) => join(homeOf(context, nameFor(context)), 'pebble', 'LOCK'),
+    lockFile: (context) => join(datastoreIn(homeOf(context, nameFor(context))), 'LOCK'),
     sockets: (context) => [socketIn(homeOf(context, nameFor(context)))],
   };
-}
-
-function missingOf(wanted: Iterable<string>, states: ReadonlyMap<string, string>): number {
-  let missing = 0;
-  for (const cid of wanted) if (states.get(cid) !== 'pinned') missing += 1;
-  return missing;
 }

@@ -18,8 +18,6 @@ export interface MirrorInputs {
   readonly appliedIndex: LogIndex;
 }
 
-export type MirrorPace = ReturnType<typeof createMirrorPace>;
-
 export function createMirrorPace(nowMs: () => Ms) {
   let last: MirrorInputs | null = null;
   let list: { readonly begunMs: Ms; readonly tookMs: Ms; readonly size: number } | null = null;

@@ -30,6 +30,7 @@ import {
 import { createMirrorPace } from './mirror-pace.ts';
 import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope.ts';
 import { isNowhere, matches, narrows, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
+import type { Pinset } from './pinsets.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
 import type { Sightings } from './sightings.ts';
@@ -54,7 +55,7 @@ export interface MirrorDeps
       })
     | undefined;
   readonly node: () => MirrorNode | null;
-  readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
+  readonly hold: (pinset: Pinset) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -157,6 +158,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return read;
   }
 
+  const hold = ({ cids }: ServicePinset): void => deps.hold({ cids, doubt: pace.noteWork });
+
   /** Keeps the copy of a large pinset in step with a change. */
   async function note(to: Target, cid: string): Promise<void> {
     if (pinset === null || pinset.size() < windowPins) return;
@@ -207,7 +210,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   ): Promise<MirrorState> {
     const to = { client: clientFor(endpoint), node };
     const there = await currentPinset(to);
-    deps.hold(there);
+    hold(there);
     if (await change.isPaused(node)) {
       const queued = absentOf(total, there);
       return {
@@ -254,7 +257,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   ): Promise<MirrorState> {
     const to = { client: clientFor(endpoint), node };
     const there = await currentPinset(to);
-    deps.hold(there);
+    hold(there);
     const window = await scope.next(node, there);
     noteLeftOut(node, record, window);
     const paused = await change.isPaused(node);
@@ -369,7 +372,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     }
     try {
       if ((await isResting(node, record)) && pinset !== null) {
-        deps.hold(pinset);
+        hold(pinset);
         return state;
       }
       if (shared) return await share(shared, node, record, endpoint, pins);

@@ -6,6 +6,7 @@ import type { Ms } from '../../base/brand.ts';
 import type { Node } from '../../node/node.ts';
 import {
   type PinsetAnswer,
+  type PinsetRequest,
   pinsetAnswerSchema,
   pinsetPageMax,
   pinsetSchema,
@@ -13,7 +14,10 @@ import {
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
-type Pinset = Pick<ServicePinset, 'cids'>;
+export type Pinset = Pick<ServicePinset, 'cids'> & {
+  /** A follower has found other pins, so the service should be listed again soon. */
+  doubt(): void;
+};
 
 const freshMs: Ms = 30_000;
 const askMsMax: Ms = 3000;
@@ -28,9 +32,10 @@ const unknown: PinsetAnswer = { known: false, cids: [], next: null };
 export function createPinsets(deps: PinsetsDeps) {
   let held: { readonly pinset: Pinset; readonly atMs: Ms } | null = null;
 
-  function answer(peerId: string, after: string | null): PinsetAnswer {
+  function answer({ peerId, after, isDoubted }: PinsetRequest): PinsetAnswer {
     const acting = deps.node()?.replica.mayAct() ?? null;
     if (acting === null || held === null || performance.now() - held.atMs > freshMs) return unknown;
+    if (isDoubted) held.pinset.doubt();
     const cids = held.pinset.cids(after, pinsetPageMax + 1, peerId);
     const page = cids.slice(0, pinsetPageMax);
     return {
@@ -45,6 +50,7 @@ export function createPinsets(deps: PinsetsDeps) {
     peerId: string,
     signal: AbortSignal,
     onPart: () => void,
+    isDoubted = false,
   ): Promise<ReadonlySet<string> | null> {
     const node = deps.node();
     const leader = node?.leadership.view().leader ?? null;
@@ -53,10 +59,8 @@ export function createPinsets(deps: PinsetsDeps) {
     let after: string | null = null;
     for (let page = 0; page < pagesMax; page++) {
       signal.throwIfAborted();
-      const got: PinsetAnswer =
-        leader === node.self
-          ? answer(peerId, after)
-          : await fromLeader(node, leader, peerId, after);
+      const request: PinsetRequest = { peerId, after, isDoubted };
+      const got = leader === node.self ? answer(request) : await fromLeader(node, leader, request);
       if (!got.known) return null;
       onPart();
       for (const cid of got.cids) wanted.add(cid);
@@ -69,10 +73,9 @@ export function createPinsets(deps: PinsetsDeps) {
   async function fromLeader(
     node: Pick<Node, 'mesh'>,
     leader: string,
-    peerId: string,
-    after: string | null,
-  ) {
-    const body = encodeNodeMessage({ peerId, after });
+    request: PinsetRequest,
+  ): Promise<PinsetAnswer> {
+    const body = encodeNodeMessage(request);
     const answered = await node.mesh.request(leader, 'pinset', body, { timeoutMs: askMsMax });
     return decodeNodeMessage('pinset answer', pinsetAnswerSchema, answered);
   }
@@ -85,8 +88,7 @@ export function createPinsets(deps: PinsetsDeps) {
     },
     serve: (): void => {
       deps.node()?.peers.serve('pinset', 'member', (_from, body) => {
-        const { peerId, after } = decodeNodeMessage('pinset', pinsetSchema, body);
-        return encodeNodeMessage(answer(peerId, after));
+        return encodeNodeMessage(answer(decodeNodeMessage('pinset', pinsetSchema, body)));
       });
     },
   };
