@@ -32,6 +32,7 @@ const pureLayers: Record<string, readonly string[]> = {
     'replication/plan',
     'search/plan',
   ],
+  'fleet/rules': ['base', 'wire'],
   'fleet/filecoin/rules': ['base', 'wire'],
   'monitoring/rules': ['base', 'wire', 'wording'],
 };

@@ -93,6 +93,9 @@ export function createServices(context: Context): Services {
       configFile: options.configFile,
       health: () => services.health.current(),
       node: node.current,
+      stopping,
+      operations: () => joined(services.maintenance).operations,
+      unknownCopies: () => services.replication.current()?.summary()?.unknown ?? null,
       statusUrl: () => state.statusUrl,
       car: (cid) => joined(services.content).engine.car(cid),
       verify: (peer, cid) => joined(services.replication).upkeep(peer, { type: 'verify', cid }),
@@ -109,7 +112,7 @@ export function createServices(context: Context): Services {
     }),
     askDaemons: createService(() =>
       startDaemonRelay(started(node), services.daemons, services.access.audit, {
-        inTurn: (forMs, work) => joined(services.maintenance).operations.inTurn(forMs, work),
+        restarts: services.daemons.restarts,
         renew: (order) => joined(services.filecoin).renew(order),
       }),
     ),
@@ -206,6 +209,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
     fileFindings: () => [
       ...(services.search.current()?.findings() ?? []),
       ...context.state.loopFindings(),
+      ...daemons.findings(),
       ...context.files.of({
         content: content()?.conditions() ?? null,
         lacksCaKey: node.certificate().role === 'master' && node.custody.secret() === null,
@@ -349,7 +353,7 @@ function filecoinOf(context: Context, services: Services): Filecoin {
     health: started(services.health),
     content: started(services.content),
     daemons: services.daemons,
-    inTurn: started(services.maintenance).operations.inLongTurn,
+    restarts: services.daemons.restarts,
     reserveBytes: context.config.content.reserveBytes,
   });
 }

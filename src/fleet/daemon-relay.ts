@@ -12,7 +12,6 @@ import type { Daemons } from '../daemons/local-daemons.ts';
 import { carryOut, type DaemonAnswer } from '../daemons/requests.ts';
 import type { AuditLog } from '../node/access/api.ts';
 import type { Node } from '../node/node.ts';
-import type { Operations } from '../operations/api.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../wire/answers/daemons.ts';
 import { covers } from '../wire/api-token.ts';
 import { encode } from '../wire/cbor.ts';
@@ -25,6 +24,7 @@ import { supports } from '../wire/features.ts';
 import type { Certificate } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { actInTurn } from './daemon-turn.ts';
+import type { Restarts } from './restarts.ts';
 
 /** What the mesh may add to the time that a request itself allows. */
 const transitMs: Ms = 5000;
@@ -57,7 +57,8 @@ export interface RelayNode {
   readonly trust: Pick<Node['trust'], 'judge'>;
 }
 
-interface FleetWork extends Pick<Operations, 'inTurn'> {
+interface FleetWork {
+  readonly restarts: Pick<Restarts, 'inTurn' | 'isBack'>;
   renew(order: RenewalOrder): Promise<void>;
 }
 
@@ -108,10 +109,10 @@ export function startDaemonRelay(
   { self, mesh, peers, directory, trust }: RelayNode,
   daemons: Pick<Daemons, 'views' | 'one'>,
   audit: Pick<AuditLog, 'record'>,
-  { inTurn, renew }: FleetWork,
+  { restarts, renew }: FleetWork,
 ): AskDaemons {
   async function carryOutHere(request: DaemonRequest): Promise<DaemonAnswer> {
-    if (request.type === 'act' && request.inTurn) return actInTurn(daemons, request, inTurn);
+    if (request.type === 'act' && request.inTurn) return actInTurn(daemons, request, restarts);
     if (request.type !== 'renew') return carryOut(daemons, request);
     if (request.daemon !== 'lotus')
       throw new AgentError('bad-request', 'only the daemon lotus can be renewed');

@@ -5,6 +5,7 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { present } from '../base/assert.ts';
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
@@ -20,14 +21,17 @@ import { openTemplatePort, type TemplatePort } from '../daemons/cluster/template
 import type { ConfigFile } from '../daemons/edited-options.ts';
 import { createDaemons, type Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
+import type { Finding } from '../health/rules/score.ts';
 import { askPeerId } from '../mesh/ask-peer-id.ts';
 import type { AuditLog } from '../node/access/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
+import type { Operations } from '../operations/api.ts';
 import { createHandOver } from '../replication/adoption/hand-over.ts';
 import { createLeftovers } from '../replication/adoption/leftovers.ts';
+import { pause } from '../system/deadline.ts';
 import type { Leftovers } from '../wire/adoption-rows.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EmitEvent } from '../wire/event.ts';
@@ -38,8 +42,11 @@ import { createKuboPeering } from './federation/kubo-peering.ts';
 import { createMirror } from './federation/mirror.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
+import { createOlderLock } from './legacy/older-lock.ts';
+import { serveOlderTurns } from './legacy/older-turns.ts';
+import { createRestarts, type Restarts, type RestartsDeps } from './restarts.ts';
 
-export interface DaemonServicesDeps extends ArrivalsDeps {
+export interface DaemonServicesDeps extends ArrivalsDeps, Pick<RestartsDeps, 'unknownCopies'> {
   readonly config: Config;
   readonly configFile?: ConfigFile | undefined;
   readonly clock: Clock;
@@ -47,6 +54,9 @@ export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly health: () => Pick<HealthWatch, 'of'> | null;
   readonly statusUrl: () => string | null;
   readonly node: () => (FederationNode & Pick<Node, 'member'>) | null;
+  readonly operations: () => Pick<Operations, 'inTurn'>;
+  /** Aborts when the agent stops. */
+  readonly stopping: AbortSignal;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
   /** Has a holder hash every block of its copy. */
   readonly verify: (node: PeerId, cid: CidText) => Promise<unknown>;
@@ -60,6 +70,9 @@ export type FederationPage = Answer<'Federation'>;
 export interface DaemonServices extends Daemons {
   /** Starts the federation and the mirror. Call it once the node has joined. */
   joined(): void;
+  readonly restarts: Restarts;
+  /** What this node's health record says of the fleet. */
+  findings(): Finding[];
   page(): FederationPage | null;
   followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
   /** The peer id of the kubo in which a member stores its copies, or null. */
@@ -106,8 +119,23 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     templatePort === null
       ? templateUrlOf(deps.statusUrl(), deps.folder.token)
       : templateUrlOf(templatePort.origin, templatePort.password);
+  const turns = {
+    nowMs,
+    kuboIsStore,
+    operations: deps.operations,
+    unknownCopies: deps.unknownCopies,
+    pause: (ms: number) => pause(ms, deps.stopping),
+    isStopping: () => deps.stopping.aborted,
+  };
+  const restarts = createRestarts({
+    ...turns,
+    daemons: () => daemons,
+    olderLock: createOlderLock(node),
+    event: deps.event,
+  });
   const federation = createFederation({
     ...common,
+    restarts,
     config,
     nowMs,
     dataFolder: deps.folder.path,
@@ -198,7 +226,10 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
         templatePort = await openTemplatePort(services.followTemplate);
       await daemons.start();
     },
+    restarts,
+    findings: restarts.findings,
     joined: () => {
+      serveOlderTurns(present(node(), 'the node'), turns);
       federation.start();
       guard.start();
       peering.start();

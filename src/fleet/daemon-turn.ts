@@ -1,29 +1,27 @@
-/**
- * Acts on a daemon under the stop reservation, so that no other member restarts or updates
- * meanwhile. The turn ends when the daemon serves again, has failed, or the time is up.
- */
+/** Carries out an operator's request in a turn, and answers once the daemon serves or has failed. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
-import { readinessOf } from '../daemons/readiness.ts';
-import type { Operations } from '../operations/api.ts';
 import type { DaemonRequest } from '../wire/daemon-message.ts';
+import type { Restarts } from './restarts.ts';
 
 const pollMs: Ms = 200;
 
-export function actInTurn(
+export async function actInTurn(
   daemons: Pick<Daemons, 'one'>,
   { daemon: type, action, force, timeoutMs }: Extract<DaemonRequest, { type: 'act' }>,
-  inTurn: Operations['inTurn'],
+  restarts: Pick<Restarts, 'inTurn' | 'isBack'>,
 ): Promise<DaemonView> {
   const daemon = daemons.one(type);
-  const endMs = performance.now() + timeoutMs;
-  const isOver = (view: DaemonView): boolean =>
-    view.state !== 'running' || readinessOf(view, daemons.one('ipfs').view()).ready;
-  return inTurn(timeoutMs, async () => {
+  async function whileDown(): Promise<void> {
+    const endMs = performance.now() + timeoutMs;
     await daemon.ask(action, { force, timeoutMs });
-    while (!isOver(daemon.view()) && performance.now() < endMs) await wait(pollMs);
-    return daemon.view();
-  });
+    const doneMs = performance.now();
+    const isOver = (): boolean =>
+      daemon.view().state !== 'running' || restarts.isBack(daemon.type, performance.now() - doneMs);
+    while (!isOver() && performance.now() < endMs) await wait(pollMs);
+  }
+  await restarts.inTurn(daemon.type, { reason: 'an operator asked for it', whileDown });
+  return daemon.view();
 }

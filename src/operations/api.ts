@@ -33,6 +33,13 @@ export interface NetworkKeyOperations {
   retire(how: { owner: string; force: boolean }): Promise<NetworkKeysState>;
 }
 
+export interface TurnQuestion {
+  /** Whether this reason of `safe-to-stop` refuses the turn. */
+  readonly waitsFor: (code: string) => boolean;
+  /** On the leader: the member that does the work, if that can't hold a reservation itself. */
+  readonly onBehalfOf?: PeerId;
+}
+
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
   readonly updates: Updates;
@@ -50,10 +57,11 @@ export interface Operations {
   paused(): Promise<PauseState | null>;
   /** With `reserveMs`, also takes the stop reservation for that long if stopping is safe. */
   safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
-  /** Does work that stops no agent under the stop reservation. Throws `conflict` without it. */
-  inTurn<T>(forMs: Ms, work: () => Promise<T>): Promise<T>;
-  /** The same for work that may take hours. */
-  inLongTurn<T>(work: () => Promise<T>): Promise<T>;
+  /**
+   * Does work that stops no agent under the stop reservation, however long it takes. Returns why
+   * the reservation was refused, or null once the work is done.
+   */
+  inTurn(question: TurnQuestion, work: () => Promise<void>): Promise<string | null>;
   /** Releases the stop reservation. */
   stay(): Promise<void>;
   whyLeader(): Promise<LeaderReport>;

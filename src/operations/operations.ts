@@ -4,7 +4,6 @@
  * others in this folder.
  */
 
-import { hash } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
@@ -20,7 +19,7 @@ import type { Replication } from '../replication/api.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
+import type { By, DrainState, Operations, PauseState, SafeToStop, TurnQuestion } from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
@@ -33,11 +32,12 @@ import {
   verdictOnTurn,
 } from './safe-to-stop.ts';
 import { sealStop } from './seal-stop.ts';
+import { createStopRelease } from './stop-release.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
 
-/** A long turn outlasts an agent that has died by at most this. */
-const longTurnMs: Ms = 60_000;
+/** A turn outlasts an agent that has died by at most this. */
+const turnMs: Ms = 60_000;
 
 const proposeTimeoutMs: Ms = 10_000;
 const reconfigureTimeoutMs: Ms = 15_000;
@@ -45,10 +45,7 @@ const reconfigureTimeoutMs: Ms = 15_000;
 const drainWaitMs: Ms = 500;
 
 /** A committed maintenance command is recorded as an event of its type, with all its fields. */
-type MaintenanceCommand = Extract<
-  Command,
-  { type: `${'drain' | 'pause'}.${string}` | 'stop.release' }
->;
+type MaintenanceCommand = Extract<Command, { type: `${'drain' | 'pause'}.${string}` }>;
 
 export interface OperationsDeps {
   readonly node: Node;
@@ -123,8 +120,10 @@ export function createOperations(
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
   const accounts = createElectionAccounts({ node, events: deps.events });
+  let guest: PeerId | null = null;
   const safety = createSafety({
     node,
+    guest: () => guest,
     reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
@@ -212,16 +211,6 @@ export function createOperations(
     return pause === null ? null : pauseState(pause);
   }
 
-  async function releaseReservation(version: number): Promise<void> {
-    const command = { type: 'stop.release', peer: self } as const;
-    const key = `${command.type} ${self} ${version}`;
-    const idempotency = { key, requestHash: hash('sha256', key, 'hex') };
-    const options = { idempotency, timeoutMs: proposeTimeoutMs };
-    const { ok } = await replica.proposer.propose(command, options);
-    if (ok) deps.event(command.type, { ...command });
-    maintenanceState.trigger();
-  }
-
   const ownReservation = createStopReservation({
     self,
     nowMs: () => clock.now().monoMs,
@@ -229,7 +218,7 @@ export function createOperations(
       await replica.read(proposeTimeoutMs);
       return (await maintenanceState.read()).stopping;
     },
-    release: releaseReservation,
+    release: createStopRelease({ node, maintenanceState, event: deps.event }),
     onFailure: (error) => deps.onFailure('the stop reservation', error),
   });
 
@@ -257,14 +246,23 @@ export function createOperations(
     return { safe, reserved: safe && reserveForMs !== null, ...found, reasons };
   }
 
+  function inTurn(question: TurnQuestion, work: () => Promise<void>): Promise<string | null> {
+    const { waitsFor, onBehalfOf = null } = question;
+    async function hold(): Promise<void> {
+      guest = onBehalfOf;
+      try {
+        await prolongingTurn(safety, turnMs, work());
+      } finally {
+        guest = null;
+      }
+    }
+    const asked = { peer: onBehalfOf ?? self, waitsFor };
+    return ownReservation.during(() => verdictOnTurn(safety, asked, turnMs), hold);
+  }
+
   return {
     ...accounts,
-    inTurn: (forMs, work) => ownReservation.during(() => verdictOnTurn(safety, forMs), work),
-    inLongTurn: (work) =>
-      ownReservation.during(
-        () => verdictOnTurn(safety, longTurnMs),
-        () => prolongingTurn(safety, longTurnMs, work()),
-      ),
+    inTurn,
     stay: ownReservation.giveBack,
     releaseUnusedReservation: ownReservation.seen,
     safeToStop,

@@ -26,7 +26,7 @@ import {
   safetySchema,
   soleStatesMax,
 } from '../wire/operation-message.ts';
-import type { SafeToStop } from './api.ts';
+import type { SafeToStop, TurnQuestion } from './api.ts';
 
 const askTimeoutMs: Ms = 2000;
 /** The leader waits this long for copies that are being made or re-hashed. */
@@ -48,6 +48,8 @@ export interface SafetyDeps {
   readonly isBehind: (peer: PeerId) => boolean;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
+  /** The member for which this node holds its reservation, or null. */
+  readonly guest: () => PeerId | null;
   /** Seals the member's reservation. Resolves with whether a name has moved after that entry. */
   readonly sealStop: (peer: PeerId, afterIndex: LogIndex) => Promise<boolean>;
   readonly appliedIndex: () => LogIndex;
@@ -100,9 +102,10 @@ export function createSafety(deps: SafetyDeps): Safety {
     reservation: StopReservationRow | null,
     peer: PeerId | null,
   ): SafetyAnswer['reasons'][number] | null {
-    if (reservation === null || reservation.peer === peer) return null;
-    const name = directory.nameOf(reservation.peer);
-    const detail = `${name} holds the stop reservation and is not back yet`;
+    if (reservation === null) return null;
+    const holder = reservation.peer === self ? (deps.guest() ?? self) : reservation.peer;
+    if (holder === peer) return null;
+    const detail = `${directory.nameOf(holder)} holds the stop reservation and is not back yet`;
     return { code: 'reserved', detail };
   }
 
@@ -148,9 +151,8 @@ export function createSafety(deps: SafetyDeps): Safety {
     };
   }
 
-  /** The member's own reservation counts too, unless it prolongs that. It may be a longer one. */
-  async function answerOnTurn(prolonger: PeerId | null): Promise<SafetyAnswer> {
-    const reserved = taken(reservationClock.inForce(await deps.reservation()), prolonger);
+  async function answerOnTurn(reservation: StopReservationRow | null): Promise<SafetyAnswer> {
+    const reserved = taken(reservation, null);
     const acting = replica.mayAct() !== null;
     return { ...nobody(replica.status().term), acting, reasons: reserved ? [reserved] : [] };
   }
@@ -159,12 +161,14 @@ export function createSafety(deps: SafetyDeps): Safety {
     peer: PeerId,
     forMs: Ms,
     check: () => Promise<SafetyAnswer>,
+    releasedByLeader = false,
   ): Promise<SafetyAnswer> {
     const before = await deps.reservation();
     const found = await check();
     if (!found.acting || found.reasons.length > 0) return found;
     // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
-    if (directory.certificateOf(peer)?.votes === false) return { ...found, reserved: true };
+    const isExempt = directory.certificateOf(peer)?.votes === false && !releasedByLeader;
+    if (isExempt) return { ...found, reserved: true };
     const expectedVersion = before?.version ?? 0;
     const command = { type: 'stop.reserve', peer, forMs, expectedVersion } as const;
     const result = await node.peers.pace.write(peer, 'safety', () =>
@@ -187,15 +191,27 @@ export function createSafety(deps: SafetyDeps): Safety {
     return second.acting && second.reasons.length === 0 ? first : second;
   }
 
+  /** The member's own reservation counts too, unless it prolongs that. It may be a longer one. */
+  async function reserveTurn(question: SafetyQuestion, forMs: Ms): Promise<SafetyAnswer> {
+    const { peer, prolongs, releasedByLeader } = question;
+    const inForce = async () => reservationClock.inForce(await deps.reservation());
+    const before = await inForce();
+    const isOwn = prolongs === true && before?.peer === peer;
+    if (isOwn && before.forMs > forMs) return answerOnTurn(null);
+    async function check(): Promise<SafetyAnswer> {
+      const now = await inForce();
+      return answerOnTurn(isOwn && now?.peer === peer ? null : now);
+    }
+    return reserve(peer, forMs, check, releasedByLeader);
+  }
+
   /** Reservations are serialized, so the second request sees the first one's result. */
   function decide(question: SafetyQuestion): Promise<SafetyAnswer> {
-    const { peer, reserveMs, turnOnly, prolongs, waitMs = waitMsOlder } = question;
+    const { peer, reserveMs, turnOnly, waitMs = waitMsOlder } = question;
     if (reserveMs === undefined) return answer(peer, waitMs);
     const endMs = nowMs() + waitMs;
     return exclusive(() =>
-      turnOnly
-        ? reserve(peer, reserveMs, () => answerOnTurn(prolongs ? peer : null))
-        : reserveStop(peer, reserveMs, endMs),
+      turnOnly ? reserveTurn(question, reserveMs) : reserveStop(peer, reserveMs, endMs),
     );
   }
 
@@ -217,11 +233,11 @@ export function createSafety(deps: SafetyDeps): Safety {
     return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
   }
 
+  const turn = { peer: self, waitMs: waitMsOlder, turnOnly: true, releasedByLeader: true };
   return {
     ask: (peer, reserveMs, waitMs = waitMsUsual) =>
       askLeader({ peer, waitMs, ...(reserveMs !== undefined && { reserveMs }) }),
-    askTurn: (reserveMs, prolongs = false) =>
-      askLeader({ peer: self, reserveMs, waitMs: waitMsOlder, turnOnly: true, prolongs }),
+    askTurn: (reserveMs, prolongs = false) => askLeader({ ...turn, reserveMs, prolongs }),
   };
 }
 
@@ -259,8 +275,22 @@ export function prolongingTurn<T>(safety: Safety, forMs: Ms, work: Promise<T>): 
   return work.finally(() => clearInterval(timer));
 }
 
-export const verdictOnTurn = (safety: Safety, reserveMs: Ms): Promise<Verdict> =>
-  verdictOf(safety.askTurn(reserveMs), () => null);
+/**
+ * Asks whether the member could stop, and takes the reservation if no reason counts for the turn. A
+ * leader before 0.6 reserves nothing while there is any reason, and the turn then goes without.
+ */
+export async function verdictOnTurn(
+  safety: Safety,
+  { peer, waitsFor }: { readonly peer: PeerId } & Pick<TurnQuestion, 'waitsFor'>,
+  reserveMs: Ms,
+): Promise<Verdict> {
+  async function reasonsIn(asking: Promise<SafetyAnswer>): Promise<Verdict['reasons']> {
+    const { reasons } = await verdictOf(asking, () => null);
+    return reasons.filter(({ code }) => waitsFor(code));
+  }
+  const reasons = await reasonsIn(safety.ask(peer, undefined, waitMsOlder));
+  return { reasons: reasons.length > 0 ? reasons : await reasonsIn(safety.askTurn(reserveMs)) };
+}
 
 function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): Verdict | null {
   if (lastParts)

@@ -27,8 +27,8 @@ export interface StopReservationDeps {
 export interface StopReservation {
   /** Requests the reservation through `ask`. */
   take(forMs: Ms, ask: () => Promise<Verdict>): Promise<Verdict>;
-  /** The same for as long as `work` runs. Throws `conflict` if it is refused. */
-  during<T>(ask: () => Promise<Verdict>, work: () => Promise<T>): Promise<T>;
+  /** The same for as long as `work` runs. Returns why it is refused, or null after the work. */
+  during(ask: () => Promise<Verdict>, work: () => Promise<void>): Promise<string | null>;
   giveBack(): Promise<void>;
   /** The catalog shows a reservation for this node. Releases it if no caller relies on it. */
   seen(): void;
@@ -87,15 +87,19 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
 
   return {
     during: async (ask, work) => {
+      let isGranted = false;
       asking += 1;
       try {
         const early = await settle();
         const [reason] = early.length > 0 ? early : (await ask()).reasons;
-        if (reason !== undefined) throw new AgentError('conflict', reason.detail);
-        return await work();
+        if (reason !== undefined) return reason.detail;
+        isGranted = true;
+        await work();
+        return null;
       } finally {
         asking -= 1;
-        await releaseUnused();
+        // A reservation whose answer was lost is released when it is `seen`.
+        if (isGranted) await releaseUnused();
       }
     },
     take: async (forMs, ask) => {

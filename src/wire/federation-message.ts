@@ -1,6 +1,7 @@
 /**
  * Requests to the leader about the federation: a node's ipfs-cluster daemon, the pins that a
- * follower should hold, and the restart lock. Every field has a limit.
+ * follower should hold, and the restarts of older releases.
+ * Every field has a limit.
  */
 import { z } from 'zod';
 import { cid, peerId } from './fields.ts';
@@ -60,7 +61,8 @@ export const pinsetHasAnswerSchema = z.looseObject({
 });
 export type PinsetHasAnswer = z.infer<typeof pinsetHasAnswerSchema>;
 
-/** How far a member is with a restart of its daemons, of which the leader allows one at a time. */
+/** Releases up to 0.6: how far a member is with a restart, of which the leader allows one. */
+export const restartTurnRequest = 'restart-turn';
 export const restartTurnSchema = z.looseObject({ step: z.enum(['wanted', 'begun', 'done']) });
 export type RestartLockRequest = z.infer<typeof restartTurnSchema>;
 

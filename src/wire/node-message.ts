@@ -27,6 +27,7 @@ import type {
   Leave,
   SafetyAnswer,
   SafetyQuestion,
+  StopRelease,
 } from './operation-message.ts';
 import type { UpkeepAnswer, UpkeepRequest } from './upkeep-message.ts';
 
@@ -477,6 +478,7 @@ export function encodeNodeMessage(
     | Electable
     | SafetyQuestion
     | SafetyAnswer
+    | StopRelease
     | BallotsQuestion
     | BallotsAnswer
     | Leave

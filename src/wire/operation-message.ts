@@ -29,10 +29,17 @@ export const safetySchema = z.looseObject({
   turnOnly: z.boolean().optional(),
   /** With `turnOnly`: the member has the turn already, and needs it for longer. */
   prolongs: z.boolean().optional(),
+  /** With `turnOnly`: the member has no vote, and will send `stop-release`. Since 0.7. */
+  releasedByLeader: z.boolean().optional(),
   /** How long the leader may wait for copies that are being made or re-hashed. */
   waitMs: z.number().min(0).max(60_000).optional(),
 });
 export type SafetyQuestion = z.infer<typeof safetySchema>;
+
+/** Releases the stop reservation that this entry granted: of a member without a vote. */
+export const stopReleaseRequest = 'stop-release';
+export const stopReleaseSchema = z.looseObject({ version: z.int().min(0) });
+export type StopRelease = z.infer<typeof stopReleaseSchema>;
 
 export const reasonSchema = z.looseObject({ code: z.string().max(64), detail: text });
 

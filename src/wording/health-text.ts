@@ -23,6 +23,7 @@ export const healthReasonText = phrasesOf({
   'indexing-stalled': 'indexing makes no progress',
   'dht-unreachable': 'it cannot reach the IPFS network',
   'gateway-unusable': 'IPFS nodes cannot fetch from its gateway',
+  'turn-overdue': 'a daemon is not back from a planned restart',
   'announcements-overdue': 'its announcements to the IPFS network are overdue',
   'disk-full': 'its disk is full',
   'disk-low': 'its disk is nearly full',

@@ -27,16 +27,15 @@ import { createCachedQuery } from '../../node/replica/cached-query.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { EmitEvent } from '../../wire/event.ts';
 import {
   type ClusterDaemon,
   clusterDaemonAnswerSchema,
   clusterDaemonSchema,
 } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import type { Restarts } from '../restarts.ts';
 import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 import { createPinsets } from './pinsets.ts';
-import { createRestartLock } from './restart-lock.ts';
 import { createRollingRestart } from './rolling-restart.ts';
 
 const roundMs: Ms = 2000;
@@ -98,11 +97,11 @@ export interface FederationDeps extends Pick<PeerWatchDeps, 'health'> {
   readonly dataFolder: string;
   readonly node: () => FederationNode | null;
   readonly daemons: () => Daemons;
+  readonly restarts: Pick<Restarts, 'inTurn'>;
   readonly templateUrl: () => string;
   /** Must succeed before a daemon starts. `ranBefore`: one was in the federation earlier. */
   readonly beforeStart: (ranBefore: boolean) => Promise<void>;
   readonly nowMs: () => Ms;
-  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -140,10 +139,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   let own: ClusterDaemon | null = null;
   let stopped = false;
   const peerWatch = createPeerWatch(deps);
-  const lock = createRestartLock(deps.node, deps.nowMs);
   const rollingRestart = createRollingRestart({
     ...deps,
-    lock,
     coolDownMs: deps.config.daemons.coolDownMs,
   });
 
@@ -303,7 +300,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
       await found(now);
       const view = viewOf(now);
       if (view !== null && !stopped) for (const type of kinds) refresh(type, view);
-      if (!stopped) await rollingRestart.restartDue();
+      if (!stopped) rollingRestart.restartDue();
       return tookMs;
     },
     onFailure: (error) => deps.onFailure('a round of the ipfs-cluster federation failed', error),
@@ -379,7 +376,6 @@ export function createFederation(deps: FederationDeps): AgentFederation {
         return encodeNodeMessage({ leads: await take(from, daemon) });
       });
       pinsets.serve();
-      lock.serve();
       rounds.start();
     },
     stop: () => {

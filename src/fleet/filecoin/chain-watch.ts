@@ -1,10 +1,12 @@
 /** Keeps this node's chain report current, connects its Lotus, and heals it when it is stuck. */
 import type { Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
 import type { Daemon, DaemonView } from '../../daemons/api.ts';
 import { withClient } from '../../daemons/daemon-client.ts';
 import { createLotusRpc, type LotusRpc } from '../../daemons/lotus/lotus-rpc.ts';
 import { isRenewing } from '../../daemons/readiness.ts';
 import type { ChainReport } from '../../wire/chain-report.ts';
+import type { Restarts } from '../restarts.ts';
 import { readGenesis, readMarks } from './chain-reader.ts';
 import { changeLinks, readAddresses } from './peering.ts';
 import { createChainJudge } from './rules/chain-judge.ts';
@@ -12,6 +14,7 @@ import { createLinkPlanner } from './rules/links.ts';
 
 export interface ChainWatchDeps {
   readonly daemon: Daemon;
+  readonly restarts: Pick<Restarts, 'inTurn'>;
   /** The reports of the other members whose nodes answer. */
   readonly others: () => readonly ChainReport[];
   readonly hasContentHost: () => boolean;
@@ -48,6 +51,9 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
   let nowEpochs = 0;
   let lookedMs = performance.now();
   let answeredEpochs = 0;
+  /** The process that is due for a restart, unless its chain moves first. */
+  let stuckAt: Pick<Reading, 'pid' | 'height'> | null = null;
+  let isRestarting = false;
 
   async function withRpc(work: (rpc: LotusRpc) => Promise<void>): Promise<void> {
     const endpoint = daemon.endpoint();
@@ -79,6 +85,26 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     );
   }
 
+  /** The next look asks again if the turn is refused. */
+  function restart(height: number): void {
+    if (isRestarting) return;
+    isRestarting = true;
+    const reason = `it is stuck at height ${height}`;
+    async function whileDown(): Promise<void> {
+      stuckAt = null;
+      await daemon.ask('restart', { force: false, timeoutMs: 1, reason });
+    }
+    deps.restarts
+      .inTurn('lotus', { reason, whileDown })
+      .catch((thrown: unknown) => {
+        if (asAgentError(thrown).code !== 'conflict')
+          deps.onFailure('Lotus was not restarted', thrown);
+      })
+      .finally(() => {
+        isRestarting = false;
+      });
+  }
+
   async function look(): Promise<void> {
     const view = daemon.view();
     const { pid, finding, held } = view;
@@ -96,6 +122,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     const { genesis, height, marks, addresses } = reading;
     const epochsBehind = Math.floor(lag + nowEpochs - answeredEpochs);
     const chain = { genesis, height, marks, epochsBehind };
+    const mayHeal = isOwnLotus(view) && held === null && !isRenewing(view);
     const { state, isMoving, remedy, watchedHeight } = judge({
       nowEpochs,
       pid,
@@ -103,17 +130,17 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
       chain,
       download: finding.facts.phase === 'downloading' ? finding.progress : null,
       others: deps.others(),
-      mayHeal: isOwnLotus(view) && held === null && !isRenewing(view),
+      mayHeal,
     });
     alsoAt = watchedHeight;
     const network = String(finding.facts.network).slice(0, 64);
     const canExport = isLotus(view) && deps.hasContentHost();
     report = { ...chain, network, state, isMoving, addresses, canExport };
     if (answers && isOwnLotus(view)) connect(view, report, remedy === 'reconnect');
+    if (remedy === 'restart') stuckAt = { pid, height };
+    if (stuckAt?.pid !== pid || stuckAt.height !== height) stuckAt = null;
     // An operator may have stopped it during the reading.
-    if (remedy !== 'restart' || daemon.view().state !== 'running') return;
-    const reason = `it is stuck at height ${height}`;
-    await daemon.ask('restart', { force: false, timeoutMs: 1, reason });
+    if (stuckAt !== null && mayHeal && daemon.view().state === 'running') restart(height);
   }
 
   return { look, report: () => report, genesis: () => reading?.genesis ?? null };

@@ -17,7 +17,7 @@ import { blocksPath } from './snapshot-source.ts';
 const lookMs: Ms = 1000;
 const diskMs: Ms = 10_000;
 
-export interface FilecoinDeps extends MembersDeps, Pick<RenewalDeps, 'inTurn' | 'reserveBytes'> {
+export interface FilecoinDeps extends MembersDeps, Pick<RenewalDeps, 'restarts' | 'reserveBytes'> {
   readonly daemons: Pick<Daemons, 'one' | 'remark'>;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -55,6 +55,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
   const hasContentHost = (): boolean => deps.content.provider() !== null;
   const watch = createChainWatch({
     daemon,
+    restarts: deps.restarts,
     others: members.all,
     hasContentHost,
     signal,

@@ -1,5 +1,6 @@
 /** What the two halves of a renewal share: getting a snapshot, and switching to it. */
 import type { Daemon, Renewal } from '../../daemons/api.ts';
+import type { Restarts } from '../restarts.ts';
 import type { ChainWatch } from './chain-watch.ts';
 import type { ChainMembers } from './members.ts';
 
@@ -7,8 +8,7 @@ export interface RenewalDeps {
   readonly daemon: Daemon;
   readonly watch: Pick<ChainWatch, 'report' | 'genesis'>;
   readonly members: ChainMembers;
-  /** Holds the stop reservation for as long as the work takes. Throws `conflict` without it. */
-  readonly inTurn: <T>(work: () => Promise<T>) => Promise<T>;
+  readonly restarts: Pick<Restarts, 'inTurn'>;
   /** The disk space that stays free. */
   readonly reserveBytes: number;
   /** Aborts when the agent stops. The next agent goes on from the note in the repository. */

@@ -1,7 +1,7 @@
 /** Takes Lotus from its old chain store to a verified snapshot, and back if that does not sync. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../../base/error.ts';
+import { AgentError, errorText } from '../../base/error.ts';
 import {
   beginReplacing,
   keepNewStore,
@@ -17,11 +17,11 @@ import { epochMsOf } from './chain-watch.ts';
 import type { RenewalJob } from './renewal-job.ts';
 
 const pollMs: Ms = 500;
-const turnRetryMs: Ms = 2000;
 /** A balancer needs a few checks to take a node out, and again to put it back. */
 const balancerMs: Ms = 4000;
 /** The new store is given up after this many epochs without progress on the fleet's chain. */
 const stillEpochsMax = 30;
+const reason = 'its chain store is being renewed';
 
 const sleep = ({ signal }: RenewalJob, ms: Ms): Promise<void> => wait(ms, undefined, { signal });
 
@@ -37,7 +37,7 @@ export async function checkNotLast({ members, watch }: RenewalJob): Promise<void
 /** Resolves when the old process has gone and `prepareStore` has moved on from these stages. */
 async function restartFrom(job: RenewalJob, stages: readonly string[]): Promise<void> {
   const { daemon, repo } = job;
-  const how = { force: true, timeoutMs: 1, reason: 'its chain store is being renewed' };
+  const how = { force: true, timeoutMs: 1, reason };
   let hasAsked = false;
   while (stages.includes(readRenewalNote(repo)?.stage ?? '')) {
     job.checkWanted();
@@ -138,28 +138,19 @@ export async function switchStore(
   note: Omit<RenewalNote, 'stage'>,
   force: boolean,
 ): Promise<string | null> {
-  let hasBegun = false;
-  async function work(): Promise<string | null> {
-    hasBegun = true;
+  let failure: string | null = null;
+  async function whileDown(): Promise<void> {
     const wasServing = isServing(job.daemon.view());
     if (wasServing && !force) await checkNotLast(job);
     job.show('importing');
     if (wasServing) await sleep(job, balancerMs);
-    // Members without a vote take no reservation. Each asks after it has left the service itself.
+    // Up to 0.6, members without a vote take no turn. So ask again, having left the service.
     if (wasServing && !force) await checkNotLast(job);
     job.checkWanted();
     await beginReplacing(job.repo, note);
-    return finishSwitch(job, { ...note, stage: 'ready' });
+    failure = await finishSwitch(job, { ...note, stage: 'ready' });
   }
-  // A node that serves nobody needs no turn, and so can be renewed without a leader.
-  while (isServing(job.daemon.view()))
-    try {
-      return await job.inTurn(work);
-    } catch (thrown) {
-      const { code, message } = asAgentError(thrown);
-      if (hasBegun || code !== 'conflict') throw thrown;
-      job.show('waiting', { detail: message });
-      await sleep(job, turnRetryMs);
-    }
-  return work();
+  const whileWaiting = (detail: string): void => job.show('waiting', { detail });
+  await job.restarts.inTurn('lotus', { reason, whileDown, whileWaiting });
+  return failure;
 }

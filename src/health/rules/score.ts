@@ -33,6 +33,8 @@ export const deductions = {
   'dht-unreachable': 0,
   'gateway-unusable': 0,
   'announcements-overdue': 0,
+  // These concern the fleet, so another leader would not help.
+  'turn-overdue': 0,
   // machine
   'disk-full': 80,
   'disk-low': 20,

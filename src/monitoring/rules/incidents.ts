@@ -23,6 +23,7 @@ import { chainIncidents } from './chain-incidents.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
+import { fleetIncidents } from './fleet-incidents.ts';
 
 export type Incident = Answer<'Incident'>;
 
@@ -849,6 +850,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...linksCut(situation),
     ...daemonsDown(situation),
     ...daemonsImpaired(situation),
+    ...fleetIncidents(situation),
     ...chainsAstray(situation),
     ...ofStores,
     ...storesFull(situation),

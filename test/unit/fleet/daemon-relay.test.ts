@@ -44,7 +44,7 @@ function createFleet() {
     } as unknown as RelayNode;
     const log = { record: (change: Change) => audit.push(change) };
     const ask = startDaemonRelay(node, daemons as unknown as Daemons, log, {
-      inTurn: (_, work) => work(),
+      restarts: { inTurn: async (_, { whileDown }) => whileDown?.(), isBack: () => true },
       renew: async () => undefined,
     });
     return { ask, audit, kubo: daemons.one('ipfs') };

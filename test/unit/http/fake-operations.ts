@@ -143,8 +143,7 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       pause = null;
     },
     paused: async () => pause,
-    inLongTurn: (work) => work(),
-    inTurn: (_forMs, work) => work(),
+    inTurn: (_question, work) => work().then(() => null),
     safeToStop: async (reserveMs) => {
       if (reserveMs !== null) asked.push({ reserveMs });
       return fake.safety;

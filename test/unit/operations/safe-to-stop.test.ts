@@ -1,5 +1,6 @@
 /** Who gets the turn to stop, and for how long: by the clock of whoever judges it. */
 import { expect, test } from 'vitest';
+import type { StopReservationRow } from '../../../src/catalog/query-operations.ts';
 import type { Status } from '../../../src/consensus/api.ts';
 import type { Node } from '../../../src/node/node.ts';
 import {
@@ -8,7 +9,7 @@ import {
   type SafetyDeps,
 } from '../../../src/operations/safe-to-stop.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../../src/wire/node-message.ts';
-import { safetyAnswerSchema } from '../../../src/wire/operation-message.ts';
+import { type SafetyQuestion, safetyAnswerSchema } from '../../../src/wire/operation-message.ts';
 import { paceOf } from '../node/membership/proposal-limiter.ts';
 
 test('a turn counts from when it was first seen, for its time and a grace', () => {
@@ -34,19 +35,24 @@ interface Cluster {
   readonly behind?: string;
   /** An edit lands on the asking node alone, just before its reservation. */
   readonly isEdited?: boolean;
+  readonly reservation?: StopReservationRow | null;
+  readonly guest?: string | null;
 }
 
 /** A leader, alone in voting unless told otherwise, asked by the others. */
-function leader(
-  { voters, progress, behind, isEdited = false }: Cluster = { voters: ['m1'], progress: [] },
-) {
+function leader(cluster: Partial<Cluster> = {}) {
+  const { voters = ['m1'], progress = [], behind, isEdited = false } = cluster;
+  const { reservation = null, guest = null } = cluster;
   const { pace, pass } = paceOf();
   const proposed: string[] = [];
   let answer = async (_from: string, body: Uint8Array) => body;
   const members = ['m1', 'x1', 'x2', 'l1'].map((peerId) => ({ peerId, votes: peerId !== 'l1' }));
   const node = {
     self: 'm1',
-    directory: { certificateOf: (peer: string) => members.find(({ peerId }) => peerId === peer) },
+    directory: {
+      certificateOf: (peer: string) => members.find(({ peerId }) => peerId === peer),
+      nameOf: (peer: string) => peer,
+    },
     replica: {
       mayAct: () => ({}),
       status: () => ({
@@ -67,7 +73,8 @@ function leader(
     node: node as unknown as Node,
     leaseMs: 1000,
     nowMs: () => 0,
-    reservation: async () => null,
+    reservation: async () => reservation,
+    guest: () => guest,
     cuts: () => [],
     isBehind: (peer) => peer === behind,
     appliedIndex: () => 0,
@@ -78,8 +85,8 @@ function leader(
       return { ok: true, index: 1, version: 1, value: null };
     },
   } as Partial<SafetyDeps> as SafetyDeps);
-  const ask = async (peer: string, reserveMs?: number) => {
-    const body = await answer(peer, encodeNodeMessage({ peer, reserveMs }));
+  const ask = async (peer: string, reserveMs?: number, more: Partial<SafetyQuestion> = {}) => {
+    const body = await answer(peer, encodeNodeMessage({ peer, reserveMs, ...more }));
     return decodeNodeMessage('safety answer', safetyAnswerSchema, body);
   };
   return { proposed, ask, reserve: (peer: string) => ask(peer, 1000), pass };
@@ -112,6 +119,30 @@ test('a leecher may stop without a turn, so it can’t take it from the others',
   const { proposed, reserve } = leader();
   expect(await reserve('l1')).toMatchObject({ acting: true, reserved: true, reasons: [] });
   expect(proposed).toEqual([]);
+});
+
+test('a leecher takes the reservation for a turn only if it will have that released', async () => {
+  const { proposed, ask } = leader();
+  expect(await ask('l1', 1000, { turnOnly: true })).toMatchObject({ reserved: true });
+  expect(proposed).toEqual([]);
+  await ask('l1', 1000, { turnOnly: true, releasedByLeader: true });
+  expect(proposed).toEqual(['l1']);
+});
+
+test("prolonging a turn does not shorten the member's longer reservation", async () => {
+  const { proposed, ask } = leader({ reservation: { peer: 'x1', version: 3, forMs: 5000 } });
+  const prolonging = { turnOnly: true, prolongs: true };
+  expect((await ask('x1', 1000, prolonging)).reasons).toEqual([]);
+  expect((await ask('x2', 1000, prolonging)).reasons).toMatchObject([{ code: 'reserved' }]);
+  expect(proposed).toEqual([]);
+  await ask('x1', 5000, prolonging);
+  expect(proposed).toEqual(['x1']);
+});
+
+test('a reservation that the leader holds for a member counts against the leader', async () => {
+  const { ask } = leader({ reservation: { peer: 'm1', version: 3, forMs: 5000 }, guest: 'x1' });
+  expect((await ask('m1')).reasons[0]?.detail).toContain('x1 holds the stop reservation');
+  expect((await ask('x1')).reasons).toEqual([]);
 });
 
 test('a member that asks for the turn all the time fills no log, and gets it later', async () => {

@@ -45,7 +45,7 @@ function open(serviceMode: 'managed' | 'off') {
     daemons: () => ({ one, views: () => [] }) as unknown as Daemons,
     templateUrl: () => '',
     beforeStart: async () => undefined,
-    event: () => undefined,
+    restarts: { inTurn: () => expect.unreachable() },
     onFailure: (_, error) => failures.push(error),
   });
   federation.start();

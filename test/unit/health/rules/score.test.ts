@@ -76,12 +76,12 @@ const alone: [ReasonCode, () => Component][] = [
     () =>
       agentComponent({ ...fineAgent, files: [{ code: 'indexing-stalled', detail: 'it waits' }] }),
   ],
-  ...(['dht-unreachable', 'gateway-unusable', 'announcements-overdue'] as const).map(
-    (code): [ReasonCode, () => Component] => [
-      code,
-      () => agentComponent({ ...fineAgent, files: [{ code, detail: 'why' }] }),
-    ],
-  ),
+  ...(
+    ['dht-unreachable', 'gateway-unusable', 'announcements-overdue', 'turn-overdue'] as const
+  ).map((code): [ReasonCode, () => Component] => [
+    code,
+    () => agentComponent({ ...fineAgent, files: [{ code, detail: 'why' }] }),
+  ]),
   ['mesh-link-silent', () => meshComponent({ ...fineMesh, silent: ['b'] })],
   ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],

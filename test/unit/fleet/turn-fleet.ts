@@ -1,0 +1,77 @@
+/** Machines with a kubo each, which share one stop reservation. Needs fake timers. */
+import type { Problem } from '../../../src/daemons/api.ts';
+import type { Daemons } from '../../../src/daemons/local-daemons.ts';
+import type { OlderLock } from '../../../src/fleet/legacy/older-lock.ts';
+import { createRestarts, type RestartsDeps } from '../../../src/fleet/restarts.ts';
+import type { Operations } from '../../../src/operations/api.ts';
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+const noLock: OlderLock = { during: (turn) => turn() };
+
+export function createTurnFleet() {
+  const beganMs = Date.now();
+  const nowMs = (): number => Date.now() - beganMs;
+  const fleet = {
+    holder: null as string | null,
+    /** The codes of what `safe-to-stop` says beside the reservation. */
+    reasons: [] as string[],
+    unknownCopies: [] as { overdue: boolean }[],
+    nowMs,
+    depsOf,
+    machine,
+  };
+
+  function depsOf(name: string): Omit<RestartsDeps, 'daemons' | 'olderLock' | 'event'> {
+    const inTurn: Operations['inTurn'] = async ({ waitsFor, onBehalfOf }, work) => {
+      if (fleet.holder !== null) return `${fleet.holder} holds it`;
+      const reason = fleet.reasons.find(waitsFor);
+      if (reason !== undefined) return reason;
+      fleet.holder = onBehalfOf ?? name;
+      await work();
+      fleet.holder = null;
+      return null;
+    };
+    return {
+      nowMs,
+      pause,
+      operations: () => ({ inTurn }),
+      kuboIsStore: true,
+      unknownCopies: () => fleet.unknownCopies,
+      isStopping: () => false,
+    };
+  }
+
+  function machine(name: string, olderLock: OlderLock = noLock) {
+    const kubo = {
+      state: 'running',
+      held: null as string | null,
+      checkError: null as string | null,
+      problems: [] as Problem[],
+      problemsAfterStart: [] as Problem[],
+      startMs: 500,
+      restartsMs: [] as number[],
+    };
+    const view = () => ({
+      ...kubo,
+      type: 'ipfs',
+      title: 'kubo',
+      mode: 'managed',
+      desired: 'started',
+      finding: { ready: true, problems: kubo.problems },
+    });
+    async function ask(): Promise<void> {
+      kubo.restartsMs.push(nowMs());
+      kubo.state = 'starting';
+      await pause(kubo.startMs);
+      Object.assign(kubo, { state: 'running', problems: kubo.problemsAfterStart });
+    }
+    const daemons = () =>
+      ({ one: () => ({ view, ask }), views: () => [view()] }) as unknown as Daemons;
+    const events: string[] = [];
+    const event = (type: string): void => void events.push(type);
+    const restarts = createRestarts({ ...depsOf(name), daemons, olderLock, event });
+    return { kubo, daemons, events, restarts };
+  }
+
+  return fleet;
+}
