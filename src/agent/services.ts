@@ -160,6 +160,7 @@ function createStarter(context: Context, services: () => Services): NodeStarter 
     fallback: () => services().fallback(),
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
+    onRemoval: (isRemoved) => services().daemons.keepStopped(isRemoved),
     onCertified: () => services().announcer.now(),
     onConsensusEvent: createConsensusEventSink({ clock, metrics, events, propose }),
     onChanged: (isControl) => {
@@ -251,6 +252,7 @@ function viewOf(context: Context, services: Services): NodeView {
     replication: () => replication.current()?.summary() ?? null,
     daemons: daemons.views,
     federation: daemons.page,
+    exposure: daemons.exposure,
     indexing: () => services.joined(services.search).status(),
     mcp: () => state.mcp,
     kuboDown: () => state.kuboDown,

@@ -56,6 +56,8 @@ export interface Daemons {
   stop(options: { readonly leave: boolean }): Promise<void>;
   /** Suspends healing while the node is paused or draining. `null` resumes it. */
   suspend(reason: string | null): void;
+  /** Keeps the managed daemons stopped while this node is removed from its cluster. */
+  keepStopped(isRemoved: boolean): void;
 }
 
 export function supervisionPolicyOf(
@@ -102,6 +104,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   const kuboWrites = createKuboWrites();
   const kuboCalls = createTimings(callsLastMs);
   const kuboEndpoint = (): Endpoint | null => one('ipfs').endpoint();
+  let isKeptStopped = false;
 
   function make(type: DaemonType): Daemon {
     const options = config.daemons[type] ?? {};
@@ -138,6 +141,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
         return typeof peerId === 'string' ? peerId : null;
       },
       missing: () => missingOf(adapter.needs),
+      isKeptStopped: () => isKeptStopped,
       claimed: (port) =>
         [...ports].some(([other, of]) => other !== type && Object.values(of()).includes(port)),
     });
@@ -198,6 +202,9 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
         stops.set(daemon.type, stop);
       }
       await Promise.all(stops.values());
+    },
+    keepStopped: (isRemoved) => {
+      isKeptStopped = isRemoved;
     },
     suspend: (reason) => {
       for (const daemon of daemons) daemon.suspend(reason);

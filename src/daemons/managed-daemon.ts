@@ -60,6 +60,8 @@ export interface ManagedDeps extends StartParts {
   readonly prng: Prng;
   /** Title of a daemon that this one needs and that does not answer now, or null. */
   readonly missing: () => string | null;
+  /** While this is true, the daemon is stopped, and its desired state is kept. */
+  readonly isKeptStopped?: () => boolean;
   readonly remarks?: () => readonly Remarks[];
   readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -261,8 +263,9 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   }
 
   function checkDependencies(): void {
-    const what = deps.missing();
-    if (what !== missing) post({ type: 'missing', what });
+    const stops = deps.isKeptStopped?.() ?? false;
+    const what = stops ? 'this node to be a member again' : deps.missing();
+    if (what !== missing) post({ type: 'missing', what, stops });
     missing = what;
   }
 

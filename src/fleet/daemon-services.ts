@@ -44,6 +44,7 @@ import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
 import { createOlderLock } from './legacy/older-lock.ts';
 import { serveOlderTurns } from './legacy/older-turns.ts';
+import { createOutsiders, type Outsiders, type OutsidersNode } from './outsiders.ts';
 import { createRestarts, type Restarts, type RestartsDeps } from './restarts.ts';
 
 export interface DaemonServicesDeps extends ArrivalsDeps, Pick<RestartsDeps, 'unknownCopies'> {
@@ -53,7 +54,7 @@ export interface DaemonServicesDeps extends ArrivalsDeps, Pick<RestartsDeps, 'un
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
   readonly statusUrl: () => string | null;
-  readonly node: () => (FederationNode & Pick<Node, 'member'>) | null;
+  readonly node: () => (FederationNode & OutsidersNode & Pick<Node, 'member'>) | null;
   readonly operations: () => Pick<Operations, 'inTurn'>;
   /** Aborts when the agent stops. */
   readonly stopping: AbortSignal;
@@ -73,6 +74,7 @@ export interface DaemonServices extends Daemons {
   readonly restarts: Restarts;
   /** What this node's health record says of the fleet. */
   findings(): Finding[];
+  readonly exposure: Outsiders['exposure'];
   page(): FederationPage | null;
   followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
   /** The peer id of the kubo in which a member stores its copies, or null. */
@@ -175,6 +177,14 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     kuboIsStore,
     daemons: () => daemons,
   });
+  const outsiders = createOutsiders({
+    ...common,
+    nowMs,
+    federation,
+    daemons: () => daemons,
+    kuboPeers: peering.peers,
+    hasPrivateKubo: config.daemons.ipfs?.privateNetwork === true,
+  });
   const { engine } = config.content;
   const evidence = createUnpinEvidence({
     ...common,
@@ -227,7 +237,8 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       await daemons.start();
     },
     restarts,
-    findings: restarts.findings,
+    findings: () => [...restarts.findings(), ...outsiders.findings()],
+    exposure: outsiders.exposure,
     joined: () => {
       serveOlderTurns(present(node(), 'the node'), turns);
       federation.start();

@@ -1,4 +1,4 @@
-/** Carries out an operator's request in a turn, and answers once the daemon serves or has failed. */
+/** Carries out an operator's request in a turn, and answers once the daemon serves or fails. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';

@@ -409,7 +409,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       prober.start();
       setMembers();
       directory.onChange(setMembers);
-      node.networkKeys.onReport(() => publisher.soon());
+      node.networkKeys.onReport(() => {
+        // The record with the new key must also say which daemons lack it.
+        own = measure();
+        publisher.soon();
+      });
       stopMeasuring = every(measureEveryMs, tickIfDue);
       tick();
     },

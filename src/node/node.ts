@@ -9,6 +9,7 @@ import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { ConsensusEvent } from '../consensus/api.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import { stateVersionOf } from '../wire/configuration.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
@@ -22,6 +23,7 @@ import { keepLinks } from './membership/link-policy.ts';
 import { findByMdns } from './membership/mdns.ts';
 import type { Identified } from './membership/membership.ts';
 import { createPeerService, type PeerService } from './membership/peer-service.ts';
+import { createRemovalWatch, type RemovalWatch, removalRoundMs } from './membership/removal.ts';
 import { dialSeeds } from './membership/seeds.ts';
 import { createStrays, type Stray } from './membership/strays.ts';
 import { type Identity, openIdentity } from './node-identity.ts';
@@ -51,6 +53,8 @@ export interface NodeDeps {
   readonly onRefused: (refusal: LastRefusal) => void;
   /** This node has a new certificate, which its member record must carry. */
   readonly onCertified: () => void;
+  /** A voter has said that this node was removed, or it is a member after all. */
+  readonly onRemoval: (isRemoved: boolean) => void;
   readonly onConsensusEvent: (event: ConsensusEvent, directory: Directory) => void;
   readonly onChanged: (isControl: boolean) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -73,6 +77,7 @@ export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
   syncCatalog(): Promise<void>;
   readonly custody: IdentityService['custody'];
   readonly member: MemberFile;
+  readonly removal: RemovalWatch['removal'];
   /** Members of this cluster that are in another epoch. */
   strays(): Stray[];
   /** Exchanges hellos with a member. Throws if it is in another epoch or doesn't answer. */
@@ -235,6 +240,22 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return next;
   }
 
+  function watchRemoval(who: Identity, made: Replica, { epoch }: MemberFile): RemovalWatch {
+    const watch = createRemovalWatch({ ...deps, ...who, peers, epoch, replica: made });
+    const rounds = createReconcileLoop({
+      periodMs: removalRoundMs,
+      run: async () => {
+        await watch.round();
+        deps.onRemoval(watch.removal() !== null);
+      },
+      onFailure: (error) => deps.onFailure('the membership of this node was not checked', error),
+    });
+    rounds.start();
+    // A question to a dead voter must not delay the stop.
+    closers.push({ name: 'removal', close: () => void rounds.stop() });
+    return watch;
+  }
+
   async function start(signal: AbortSignal): Promise<Node> {
     if (foundsCluster(config, folder)) {
       const { nodeId: name, zone, rank, workersMayLead } = config;
@@ -290,7 +311,9 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     const mdns = config.mdns ? findByMdns(search) : undefined;
     closers.push({ name: 'seeds', close: () => seeds }, { name: 'mdns', close: () => mdns });
     const known = plan.type === 'bootstrap' ? member : await admit(member, who, signal);
+    const { removal } = watchRemoval(who, made, member);
     return {
+      removal,
       self: who.mesh.peerId,
       isNewcomer: plan.type === 'join',
       mesh: who.mesh,

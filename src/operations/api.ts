@@ -25,7 +25,7 @@ export interface By {
 export interface NetworkKeyOperations {
   /** Answers from the local catalog and from gossip. */
   show(): Promise<NetworkKeysState>;
-  /** Adds a new random key. */
+  /** Adds a new random key, from which ipfs-cluster's next secret derives. */
   rotate(owner: string): Promise<NetworkKeysState>;
   /** Makes all members dial with the added key. */
   switchOver(how: { owner: string; force: boolean }): Promise<NetworkKeysState>;

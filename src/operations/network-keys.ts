@@ -2,12 +2,13 @@
  * Rotates the private network's key while the cluster runs. Every member accepts the new key before
  * any sends it, and the old key is dropped only after every member sends the new one. Members
  * report their progress in signed gossip, and only once the key is on their disk. So a report stays
- * true however old it is, on whichever node it is read.
+ * true however old it is, on whichever node it is read. ipfs-cluster's secret follows the key.
  */
 
 import { randomBytes } from 'node:crypto';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { isOlder } from '../base/version-order.ts';
 import type { NetworkKeyRecord } from '../catalog/query-identity.ts';
 import type { MemberHealth } from '../health/api.ts';
 import type { KeyRing } from '../node/trust/network-key-ring.ts';
@@ -16,6 +17,7 @@ import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
+import { changesSecret, keyRandomBytes, markedKey } from '../wire/key-marks.ts';
 import { networkKeyFingerprint } from '../wire/network-key.ts';
 import type { NetworkKeyFollower, NetworkKeyOperations, NetworkKeysState } from './api.ts';
 
@@ -24,6 +26,9 @@ export interface NetworkKeysDeps {
   readonly ring: KeyRing;
   readonly members: () => readonly { readonly name: string; readonly peerId: PeerId }[];
   readonly healthOf: (peer: PeerId) => Pick<MemberHealth, 'state' | 'record'>;
+  readonly versionOf: (peer: PeerId) => string | null;
+  /** The former member that was removed last, or null. */
+  readonly lastRemoved: () => PeerId | null;
   readonly query: CatalogQuery;
   /** Resolves once the catalog and the key ring reflect every acknowledged write. */
   readonly catchUp: () => Promise<void>;
@@ -41,6 +46,8 @@ export interface NetworkKeys extends NetworkKeyOperations {
 }
 
 type Reported = NonNullable<HealthGossip['networkKeys']>;
+
+const secretRotatedSince = '0.7';
 
 const list = (parts: readonly string[]): string => parts.join('; ');
 const runs = ({ state }: NetworkKeyFollower): boolean => state === 'alive' || state === 'suspect';
@@ -116,6 +123,9 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
   const sentences = (members: readonly NetworkKeyFollower[]): string =>
     list(members.map(({ name, detail }) => `${name} ${detail}`));
 
+  const isOld = ({ peerId }: NetworkKeyFollower): boolean =>
+    isOlder(deps.versionOf(peerId) ?? secretRotatedSince, secretRotatedSince);
+
   async function rotate(owner: string): Promise<NetworkKeysState> {
     const { next, members } = await fresh();
     if (next !== null) throw underWay(next);
@@ -136,11 +146,14 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
       );
     const [sent] = (await records()).filter(({ state }) => state === 'sending');
     const current = sent?.key ?? ring.keys().sending;
-    const key = randomBytes(32).toString('hex');
+    // Their ipfs-cluster peers would keep the first secret. But no rotation returns to that one.
+    const older = changesSecret(current) ? [] : members.filter((one) => runs(one) && isOld(one));
+    const marks = { changesSecret: older.length === 0, after: deps.lastRemoved() };
+    const key = markedKey(randomBytes(keyRandomBytes).toString('hex'), marks);
     const cluster = deps.clusterId;
     const state = await act({ type: 'network-key.add', cluster, current, key, owner });
     deps.event('network-key-added', { fingerprint: networkKeyFingerprint(key), by: owner });
-    return state;
+    return older.length === 0 ? state : { ...state, secretKeptFor: older.map(({ name }) => name) };
   }
 
   async function switchOver(how: { owner: string; force: boolean }): Promise<NetworkKeysState> {

@@ -286,7 +286,7 @@ export function createOperations(
       remove: (peer, owner) => remove(peer, 'forgotten', owner),
     }),
     leave: createLeave({
-      isGone: () => leadership.denied() || isOut(self),
+      isGone: () => leadership.denied() || node.removal() !== null || isOut(self),
       reasons: async () => reasonsAgainstLeaving(await safeToStop(null)),
       custody: node.custody,
       remove: createOwnRemoval(node, {

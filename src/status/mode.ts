@@ -17,7 +17,7 @@ import type { CodeOf } from '../wording/phrases.ts';
  * - `corrupt`: the log contradicts a leader's.
  * - `identity-clash`: another machine runs with this node's key, so it has stopped voting.
  * - `version`: the program is too old for the log and has stopped applying it.
- * - `not-joined`: the node is not in any configuration yet.
+ * - `not-joined`: the node is not in any configuration yet, or was removed.
  * - `no-quorum`: fewer than a majority of the voters take part.
  * - `no-leader`: a majority takes part, and an election is running or pending.
  * - `leader-unheard`: the known leader has been silent for longer than an election takes.
@@ -48,6 +48,8 @@ export function leaderlessReason({ degradedReason: why, unmet }: Readiness): str
 export interface ModeInput {
   readonly self: PeerId;
   readonly configuration: Configuration;
+  /** A voter has said so. The node's own configuration may still list it. */
+  readonly isRemoved?: boolean;
   readonly leader: PeerId | null;
   /** The consensus core's reason why this node can't lead. */
   readonly cannotLeadReason: string | null;
@@ -70,6 +72,7 @@ function reasonOf(input: ModeInput): DegradedReason | null {
   const { configuration, leader, cannotLeadReason, staleMs } = input;
   const halt = still.find((reason) => reason === cannotLeadReason);
   if (halt) return halt;
+  if (input.isRemoved) return 'not-joined';
   if (!configuration.members.some(({ peerId }) => peerId === input.self)) return 'not-joined';
   if (leader !== null) {
     if (staleMs === null || staleMs > input.silentMsMax) return 'leader-unheard';

@@ -11,6 +11,7 @@ import type { DaemonView } from '../daemons/api.ts';
 import type { FederationPage } from '../fleet/daemon-services.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Alert, BackupRecords } from '../monitoring/api.ts';
+import type { Exposure } from '../monitoring/rules/fleet-incidents.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import { hasCopiesInKubo } from '../node/config/engine.ts';
@@ -71,6 +72,7 @@ export interface NodeViewDeps {
   readonly holdsContent: () => boolean;
   readonly daemons: () => readonly DaemonView[];
   readonly maintenanceState: () => MaintenanceState | null;
+  readonly exposure: () => Exposure | null;
   readonly federation: () => FederationPage | null;
   readonly indexing: () => Promise<StatusPage['indexing']>;
   readonly mcp: () => StatusPage['mcp'];
@@ -191,6 +193,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     return modeOf({
       self: node.self,
       configuration,
+      isRemoved: node.removal() !== null,
       leader,
       cannotLeadReason,
       // A learner may have no link to the leader. It learns who leads from other peers.
@@ -290,7 +293,8 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     const known = await input();
     const page = statusPage(known);
     const backupTargets = deps.backups()?.conditions() ?? [];
-    const incidents = incidentsOf({ ...(await situationOf(known, page)), backupTargets });
+    const own = { backupTargets, removal: node.removal(), exposure: deps.exposure() };
+    const incidents = incidentsOf({ ...(await situationOf(known, page)), ...own });
     const backup = deps.backups()?.status();
     return { incidents, ...page, ...(backup && { backup }) };
   }
@@ -302,7 +306,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     readiness: () => {
       const unmet: string[] = [];
       if (!directory.isMember(node.self)) unmet.push('joined');
-      if (leadership.denied()) unmet.push('member');
+      if (leadership.denied() || node.removal() !== null) unmet.push('member');
       const now = mode();
       const copyMs = replica.staleMs() ?? Number.POSITIVE_INFINITY;
       if (copyMs > copyMsMax || standsStill(now)) unmet.push('catalog-replayed');

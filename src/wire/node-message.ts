@@ -29,6 +29,7 @@ import type {
   SafetyQuestion,
   StopRelease,
 } from './operation-message.ts';
+import type { RemovalAnswer, RemovalQuestion } from './removal-message.ts';
 import type { UpkeepAnswer, UpkeepRequest } from './upkeep-message.ts';
 
 /** Versions of the node protocol that this build speaks. */
@@ -479,6 +480,8 @@ export function encodeNodeMessage(
     | SafetyQuestion
     | SafetyAnswer
     | StopRelease
+    | RemovalQuestion
+    | RemovalAnswer
     | BallotsQuestion
     | BallotsAnswer
     | Leave

@@ -24,6 +24,8 @@ export const healthReasonText = phrasesOf({
   'dht-unreachable': 'it cannot reach the IPFS network',
   'gateway-unusable': 'IPFS nodes cannot fetch from its gateway',
   'turn-overdue': 'a daemon is not back from a planned restart',
+  'previous-key': 'a daemon still uses the previous network key or secret',
+  'unknown-peer': 'a daemon has a peer that belongs to no member',
   'announcements-overdue': 'its announcements to the IPFS network are overdue',
   'disk-full': 'its disk is full',
   'disk-low': 'its disk is nearly full',

@@ -18,7 +18,7 @@ export type SharedFleet = Awaited<ReturnType<typeof createSharedFleet>>;
 
 export async function createSharedFleet(
   names: readonly string[],
-  more: Pick<DaemonClusterOptions, 'daemonsOf'> = {},
+  more: Pick<DaemonClusterOptions, 'daemonsOf' | 'kubo' | 'programOf'> = {},
 ) {
   const cluster = await createDaemonCluster({
     names,

@@ -9,6 +9,7 @@ import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
+import { shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
 
@@ -102,7 +103,8 @@ export function addIdentityCommands(program: Command, act: Act): void {
       act(async ({ client, args: [name = ''], options, print }) => {
         const body = { reason: options.reason as string | undefined };
         const done = await client.revokeMember({ name, body });
-        print(done, () => `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`);
+        const removed = `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`;
+        print(done, () => removed + wrapped(shutOutText()));
       }),
     );
 }

@@ -1,10 +1,13 @@
 /** The `network-key` commands: rotate the private network's key and show each member's progress. */
 
 import type { Command } from 'commander';
+import { listOf } from '../../base/words.ts';
 import type { NetworkKeys } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
+import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { userAtHost } from './operation.ts';
 
 type Step = 'addNetworkKey' | 'switchNetworkKey' | 'retireNetworkKeys';
@@ -31,12 +34,24 @@ function stateText({ keys, members, next }: NetworkKeys): string {
   )}`;
 }
 
+function rotationText({ secretKeptFor }: NetworkKeys): string {
+  const secret = secretKeptFor
+    ? `ipfs-cluster keeps its secret until you upgrade ${listOf(secretKeptFor)} and rotate again.`
+    : 'So do managed ipfs-cluster peers, with a new secret.';
+  return wrapped(
+    `\nOnce members send the new key, managed private kubos restart with it in turn. ${secret} ` +
+      'Until then, whoever has the old key can read from them. ' +
+      `\`${programText()} daemon ls --all\` shows the pending restarts. ` +
+      'A kubo on the public network serves anybody who knows a CID.\n',
+  );
+}
+
 /** Performs one step of the rotation and prints the resulting state. */
 async function step({ client, options, print }: Context, which: Step): Promise<void> {
   const force = options.force === true ? { force: true } : {};
   const body = { owner: userAtHost(), ...force };
   const state = await client[which]({ body });
-  print(state, () => stateText(state));
+  print(state, () => stateText(state) + (which === 'addNetworkKey' ? rotationText(state) : ''));
 }
 
 export function addNetworkKeyCommands(program: Command, act: Act): void {
@@ -49,7 +64,7 @@ export function addNetworkKeyCommands(program: Command, act: Act): void {
     .action(act(printing(({ client }) => client.listNetworkKeys(), stateText)));
   group
     .command('rotate')
-    .description('add a new key; it is used once every running member accepts it')
+    .description("replace the key and ipfs-cluster's secret, once every running member accepts it")
     .action(act((context) => step(context, 'addNetworkKey')));
   group
     .command('switch')

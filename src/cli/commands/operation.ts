@@ -22,6 +22,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
+import { shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
 
@@ -231,7 +232,7 @@ async function forget({ client, args: [name = ''], options, print }: Context): P
   const more =
     'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
     `also, on a master: \`${programText()} revoke ${done.peerId}\``;
-  print(done, () => wrapped(`${name} is forgotten\n${lost}${more}\n`));
+  print(done, () => wrapped(`${name} is forgotten\n${lost}${more}\n${shutOutText()}`));
 }
 
 function addMemberCommands(program: Command, act: Act): void {

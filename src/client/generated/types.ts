@@ -3782,6 +3782,8 @@ export interface NetworkKeys {
     sends: string | null;
     file: string | null;
   }[];
+  /** Of a rotation: the members before 0.7, for which ipfs-cluster's secret stays */
+  secretKeptFor?: string[];
 }
 export interface Authorities {
   authorities: {

@@ -104,8 +104,8 @@ export type SuperviseEvent =
       readonly limit?: { readonly cause: Cause; readonly detail: string } | null;
     }
   | { readonly type: 'auto-heal'; readonly on: boolean }
-  /** The display name of a dependency that is down; null: all are up. */
-  | { readonly type: 'missing'; readonly what: string | null }
+  /** The display name of a dependency that is down; null: all are up. `stops` ends the process. */
+  | { readonly type: 'missing'; readonly what: string | null; readonly stops?: boolean }
   /** Suspends healing while the node is paused or draining. `null` resumes it. */
   | { readonly type: 'suspend'; readonly reason: string | null }
   /** The agent is stopping. The daemon is stopped and its desired state is kept. */

@@ -42,6 +42,7 @@ export function createSupervisor(
   let life = phases.noLife();
   let suspended: string | null = null;
   let missing: string | null = null;
+  let staysDown = false;
   let ending = false;
   let tickedMs: Ms = Number.POSITIVE_INFINITY;
   let lastFailure: Supervision['lastFailure'] = null;
@@ -261,6 +262,7 @@ export function createSupervisor(
     const lacks = missing !== null;
     phases.excuse(phase, { sinceTickMs: nowMs - tickedMs, nowMs, lacks }, policy);
     tickedMs = nowMs;
+    if (staysDown && life.pid !== null && phase.type !== 'stopping') stop('shutdown', 'start');
     if (lacks) return;
     const mayStart = mayHeal() && budget.affordable(nowMs);
     if (phase.type === 'needing' && (mayStart || phase.reason !== 'heal'))
@@ -271,6 +273,11 @@ export function createSupervisor(
     else if (phase.type === 'starting' && nowMs >= phase.deadlineMs) tickLate(phase, nowMs);
     else if (phase.type === 'unresponsive' && nowMs >= phase.healAtMs && mayStart)
       stop('unresponsive', 'failed', lastFailure?.detail ?? 'no answer');
+  }
+
+  function onMissing({ what, stops = false }: Extract<SuperviseEvent, { type: 'missing' }>): void {
+    missing = what;
+    staysDown = stops && what !== null;
   }
 
   function onShutdown(): void {
@@ -290,7 +297,7 @@ export function createSupervisor(
     else if (event.type === 'checked') onChecked(event, nowMs);
     else if (event.type === 'cause-gone') onCauseGone(nowMs);
     else if (event.type === 'auto-heal') autoHeal = event.on;
-    else if (event.type === 'missing') missing = event.what;
+    else if (event.type === 'missing') onMissing(event);
     else if (event.type === 'suspend') suspended = event.reason;
     else if (event.type === 'shutdown') onShutdown();
     else onTick(nowMs);
@@ -312,7 +319,7 @@ export function createSupervisor(
       adopted: life.adopted,
       steady: life.steady,
       ...budget.kept(),
-      state: phases.stateOf(phase, heals()),
+      state: staysDown && life.pid === null ? 'stopped' : phases.stateOf(phase, heals()),
       cooldownMsRemaining: phases.remainingMs(phase, heals(), nowMs),
       held: held(),
     }),

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
+import { type DaemonView, outdatedEverywhere, type Problem } from '../../daemons/api.ts';
 import {
   daemonIssue,
   type Federation,
@@ -32,6 +33,8 @@ import {
   clusterDaemonAnswerSchema,
   clusterDaemonSchema,
 } from '../../wire/federation-message.ts';
+import { clusterSecretOf } from '../../wire/key-marks.ts';
+import { networkKeyFingerprint } from '../../wire/network-key.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import type { Restarts } from '../restarts.ts';
 import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
@@ -49,12 +52,18 @@ const lostMsMax: Ms = 15_000;
 
 const kinds = ['ipfs_cluster_service', 'ipfs_cluster_follow'] as const;
 
-const launchSchema = z.object({ trusted: z.string(), addresses: z.string() });
+const launchSchema = z.object({
+  trusted: z.string(),
+  addresses: z.string(),
+  /** The secret's fingerprint. Releases before 0.7 note none, and use the first secret. */
+  secret: z.string().optional(),
+});
 type LaunchNote = z.infer<typeof launchSchema>;
 
 const launchOf = (view: FederationView, own: string): LaunchNote => ({
   trusted: trustedPeers(view).sort().join(' '),
   addresses: peerAddresses(view, own).sort().join(' '),
+  secret: networkKeyFingerprint(view.secret),
 });
 
 export interface LaunchNotes {
@@ -89,7 +98,7 @@ export function createLaunchNotes(dataFolder: string): LaunchNotes {
 
 export type FederationNode = Pick<
   Node,
-  'self' | 'stores' | 'directory' | 'replica' | 'peers' | 'leadership' | 'mesh'
+  'self' | 'stores' | 'directory' | 'replica' | 'peers' | 'leadership' | 'mesh' | 'networkKeys'
 >;
 
 export interface FederationDeps extends Pick<PeerWatchDeps, 'health'> {
@@ -111,6 +120,8 @@ export interface AgentFederation extends Federation {
   /** Serves the leader's pinset to followers. The mirror supplies it. */
   readonly pinsets: ReturnType<typeof createPinsets>;
   record(): FederationRecord | null;
+  /** This node's managed daemons that run in the federation. */
+  ownDaemons(): { readonly view: DaemonView; readonly hasOldSecret: boolean }[];
 }
 
 type ReportedDaemon = Pick<FederationPeer, 'kind' | 'peerId' | 'addresses'>;
@@ -167,7 +178,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
         trusted: peer.kind === 'ipfs_cluster_service' && leads.has(peer.node),
       }),
     );
-    return { secret, peers: known };
+    return { secret: clusterSecretOf(secret, joined().networkKeys.keys().sending), peers: known };
   }
 
   const rowOf = (node: string) => record?.peers.find((peer) => peer.node === node);
@@ -198,6 +209,30 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     const launched = notes.read(kind);
     if (launched === null || deps.config.daemons[kind]?.follow !== undefined) return null;
     return { launched, ports, facts: finding.facts };
+  }
+
+  function hasOldSecret(launched: LaunchNote): boolean {
+    if (!record?.secret) return false;
+    const secret = clusterSecretOf(record.secret, joined().networkKeys.keys().sending);
+    const used = launched.secret ?? networkKeyFingerprint(record.secret);
+    return used !== networkKeyFingerprint(secret);
+  }
+
+  function secretProblems(kind: (typeof kinds)[number]): Problem[] {
+    const daemon = runningOf(kind);
+    if (daemon === null || !hasOldSecret(daemon.launched)) return [];
+    const text = 'the network key was rotated, and this peer still uses the previous secret';
+    return [{ code: outdatedEverywhere, text }];
+  }
+
+  /** A process counts also while it does not answer, or is being stopped. */
+  function ownDaemons(): ReturnType<AgentFederation['ownDaemons']> {
+    return kinds.flatMap((kind) => {
+      const view = deps.daemons().one(kind).view();
+      const isOwn = view.mode === 'managed' && deps.config.daemons[kind]?.follow === undefined;
+      const launched = isOwn && view.pid !== null ? notes.read(kind) : null;
+      return launched === null ? [] : { view, hasOldSecret: hasOldSecret(launched) };
+    });
   }
 
   /** A machine's addresses may change while its daemon runs, also for an adopted daemon. */
@@ -237,7 +272,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     if (asAgentError(thrown).code !== 'overloaded') throw thrown;
   }
 
-  /** The secret is created once, by the first leader that learns of a daemon. */
+  /** The first secret is created once, by the first leader that learns of a daemon. */
   async function found(now: FederationRecord): Promise<void> {
     const { replica } = joined();
     if (now.secret !== null || now.peers.length === 0 || replica.mayAct() === null) return;
@@ -281,7 +316,10 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     const reason = whyOutdated(type, view);
     if (reason !== null) rollingRestart.want(type, reason);
     deps.daemons().remark(type, {
-      problems: peerWatch.ofClusterPeer(daemon, view.peers, leaderService()),
+      problems: [
+        ...secretProblems(type),
+        ...peerWatch.ofClusterPeer(daemon, view.peers, leaderService()),
+      ],
       pendingRestart: reason === null ? [] : [reason],
     });
   }
@@ -367,6 +405,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     },
     view: () => (record === null || deps.node() === null ? null : viewOf(record)),
     record: () => record,
+    ownDaemons,
     leaderService,
     expectedPins: pinsets.ask,
     templateUrl: deps.templateUrl,

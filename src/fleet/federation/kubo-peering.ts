@@ -44,12 +44,21 @@ export interface KuboPeeringDeps extends Pick<PeerWatchDeps, 'health'> {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
+export interface KuboPeers {
+  /** This kubo's peers at the last round. */
+  readonly connected: ReadonlySet<string>;
+  /** The last known kubo of each member, also of one that is down. */
+  readonly idsOfMembers: ReadonlyMap<PeerId, string>;
+}
+
 export function createKuboPeering(deps: KuboPeeringDeps) {
   const { mode, network, privateNetwork } = deps.options;
   const isConfined = mode === 'managed' && (network === 'local' || privateNetwork === true);
   const isWanted = isConfined || deps.kuboIsStore === true;
   /** The peer id of each linked member's kubo. */
   const kubos = new Map<PeerId, string>();
+  const idsOfMembers = new Map<PeerId, string>();
+  let lastPeers: ReadonlySet<string> = new Set();
   /** The members whose kubos listen beyond their own machine. */
   const dialable = new Set<PeerId>();
   /** kubo's last list of peers, if all members were on it. */
@@ -85,8 +94,10 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
 
   async function meet(node: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
     const addresses = await addressesOf(node, member);
-    kubos.set(member, peerIdOf(addresses[0] ?? '') ?? '');
-    if (addresses.every(isOnThisMachine) || kubos.get(member) === '') dialable.delete(member);
+    const id = peerIdOf(addresses[0] ?? '');
+    kubos.set(member, id ?? '');
+    if (id !== null) idsOfMembers.set(member, id);
+    if (addresses.every(isOnThisMachine) || id === null) dialable.delete(member);
     else dialable.add(member);
     await connectTo(client, addresses, AbortSignal.timeout(askMsMax));
   }
@@ -115,12 +126,21 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     return listed.peers;
   }
 
-  async function round(node: Pick<Node, 'mesh'>, client: DaemonClient): Promise<void> {
-    const links = node.mesh.links().filter(({ connected }) => connected);
+  async function round(
+    node: Pick<Node, 'mesh' | 'directory'>,
+    client: DaemonClient,
+  ): Promise<void> {
+    const { isMember } = node.directory;
+    // A removed node may keep its link, and its kubo must not be dialled.
+    const links = node.mesh
+      .links()
+      .filter(({ connected, peerId }) => connected && isMember(peerId));
     const members = new Set(links.map(({ peerId }) => peerId));
+    for (const member of idsOfMembers.keys()) if (!isMember(member)) idsOfMembers.delete(member);
     for (const member of kubos.keys()) if (!members.has(member)) kubos.delete(member);
     for (const member of dialable) if (!members.has(member)) dialable.delete(member);
     const peers = await peersOf(client);
+    lastPeers = peers;
     const apart = [...members].filter((member) => !peers.has(kubos.get(member) ?? ''));
     if (apart.length > 0) listed = null;
     await report(client, peers);
@@ -155,6 +175,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
       rounds.start();
     },
     stop: rounds.stop,
+    peers: (): KuboPeers => ({ connected: lastPeers, idsOfMembers }),
     /** The peer id of the kubo in which a member stores its copies; null if it does not say. */
     kuboIdOf: async (member: PeerId): Promise<string | null> => {
       const node = deps.node();

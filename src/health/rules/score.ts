@@ -35,6 +35,8 @@ export const deductions = {
   'announcements-overdue': 0,
   // These concern the fleet, so another leader would not help.
   'turn-overdue': 0,
+  'previous-key': 0,
+  'unknown-peer': 0,
   // machine
   'disk-full': 80,
   'disk-low': 20,

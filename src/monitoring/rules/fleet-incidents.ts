@@ -1,18 +1,39 @@
-/** The incidents of the daemons as a fleet. */
+/** The incidents of the daemons as a fleet: their turns, and who reaches them from outside. */
 
+import { listOf, plural } from '../../base/words.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
+import type { Removal } from '../../wire/removal-message.ts';
 
 type Incident = Answer<'Incident'>;
+
+/** The names of the forgotten and revoked machines, by what they know. */
+export interface Exposure {
+  readonly ofKey: readonly string[];
+  /** They know ipfs-cluster's secret, but not the network key. */
+  readonly ofSecret: readonly string[];
+  readonly shutOut: readonly string[];
+  /** The fingerprint of the network key that this node sends. */
+  readonly key: string;
+}
 
 export interface FleetSituation {
   readonly members: readonly {
     readonly name: string;
-    readonly record: Pick<HealthGossip, 'reasons'> | null;
+    readonly record: Pick<HealthGossip, 'reasons' | 'networkKeys'> | null;
   }[];
+  readonly exposure?: Exposure | null;
 }
 
 const warning = { severity: 'warning', forMs: null } as const;
+const rotate = '`bellwether network-key rotate`';
+const namedMax = 5;
+
+function some(names: readonly string[]): string {
+  const all = [...new Set(names)];
+  const more = all.length > namedMax ? [plural(all.length - namedMax, 'other')] : [];
+  return listOf([...all.slice(0, namedMax), ...more]);
+}
 
 /** The members that report this reason, each with its detail. */
 const reporting = ({ members }: FleetSituation, code: string): { name: string; detail: string }[] =>
@@ -29,4 +50,57 @@ const turnsOverdue = (situation: FleetSituation): Incident[] =>
     return { ...warning, code: 'turn-overdue', nodes: [name], text };
   });
 
-export const fleetIncidents = (situation: FleetSituation): Incident[] => turnsOverdue(situation);
+/** A rotation has run once no running member has a daemon on the previous key. */
+function keysKnown(situation: FleetSituation): Incident[] {
+  if (!situation.exposure) return [];
+  const { ofKey, ofSecret, shutOut, key } = situation.exposure;
+  const incident = (text: string, nodes: readonly string[] = []): Incident[] => [
+    { ...warning, code: 'keys-exposed', nodes, text },
+  ];
+  if (ofKey.length > 0)
+    return incident(
+      `The daemons of the removed ${some(ofKey)} can still connect to the fleet's, and read new ` +
+        `content. Run ${rotate} to shut them out.`,
+    );
+  if (ofSecret.length > 0)
+    return incident(
+      `The removed ${some(ofSecret)} can still read the pinset, because ipfs-cluster's secret is ` +
+        `rotated only if all running members have release 0.7. Upgrade them, and run ${rotate}.`,
+    );
+  const behind = situation.members
+    .filter(({ record }) => (record?.networkKeys?.sends ?? key) !== key)
+    .map(({ name }) => name);
+  const restarting = reporting(situation, 'previous-key').map(({ name }) => name);
+  const nodes = [...new Set([...behind, ...restarting])];
+  if (shutOut.length === 0 || nodes.length === 0) return [];
+  const text =
+    `Daemons on ${some(nodes)} still use the previous keys, so a removed machine that has those ` +
+    'can read from them. They restart in turn; `bellwether daemon ls --all` shows which are left.';
+  return incident(text, nodes);
+}
+
+/** Unless a removed machine has the keys, it may be a daemon that the operator has connected. */
+function unknownPeers(situation: FleetSituation): Incident[] {
+  const severity = keysKnown(situation).length > 0 ? 'warning' : 'info';
+  const byPeers = Map.groupBy(reporting(situation, 'unknown-peer'), ({ detail }) => detail);
+  return [...byPeers].map(([peers, members]) => {
+    const nodes = members.map(({ name }) => name);
+    const text =
+      `The daemons on ${some(nodes)} have peers that belong to no member: ${peers}. ` +
+      `If those are not yours, run ${rotate}.`;
+    return { code: 'unknown-peer', severity, nodes, forMs: null, text };
+  });
+}
+
+export function ownRemoval(self: string, removal: Removal): Incident {
+  const text =
+    `${self} was ${removal} and is no longer a member, so its agent keeps its managed daemons ` +
+    'stopped. Stop the agent too, or follow "Rejoin with a new key" in docs/recovery.md.';
+  return { code: 'not-joined', severity: 'critical', nodes: [self], forMs: null, text };
+}
+
+export const fleetIncidents = (situation: FleetSituation): Incident[] => [
+  ...turnsOverdue(situation),
+  ...keysKnown(situation),
+  ...unknownPeers(situation),
+];

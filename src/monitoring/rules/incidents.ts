@@ -15,6 +15,7 @@ import { knownHomeFile, repositoryDamaged, repositoryLost } from '../../wire/dae
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { TargetCondition } from '../../wire/monitoring-rows.ts';
+import type { Removal } from '../../wire/removal-message.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
@@ -23,7 +24,7 @@ import { chainIncidents } from './chain-incidents.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
-import { fleetIncidents } from './fleet-incidents.ts';
+import { type Exposure, fleetIncidents, ownRemoval } from './fleet-incidents.ts';
 
 export type Incident = Answer<'Incident'>;
 
@@ -36,7 +37,10 @@ export interface MemberSituation
   /** The member takes part in decisions now, if it is a voter. */
   readonly canVote: boolean;
   /** null unless the record is current. */
-  readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons' | 'chain'> | null;
+  readonly record: Pick<
+    HealthGossip,
+    'daemons' | 'figures' | 'grade' | 'reasons' | 'chain' | 'networkKeys'
+  > | null;
 }
 
 /** Numbers of pins, by their allocations. */
@@ -75,6 +79,8 @@ export interface Situation {
     readonly threshold?: number | null | undefined;
   };
   readonly clocks?: Clocks;
+  readonly removal?: Removal | null;
+  readonly exposure?: Exposure | null;
   readonly backupTargets?: readonly TargetCondition[];
   /** The members whose stores count as full; see full-stores.ts. */
   readonly fullStores: readonly string[];
@@ -842,6 +848,8 @@ function maintenance(situation: Situation): Incident[] {
 
 /** The most severe first, and causes before their effects. */
 export function incidentsOf(situation: Situation): Incident[] {
+  // All else that a removed node knows of the cluster is out of date.
+  if (situation.removal) return [ownRemoval(situation.self, situation.removal)];
   const ofStores = [...memberAlarms(situation), ...copiesUnknown(situation)];
   const faults = [
     ...(situation.clocks ? clockIncidents(situation.self, situation.clocks) : []),

@@ -359,6 +359,20 @@ test('while its kubo is down a daemon is left alone, however silent, and has its
   expect(it.told).toEqual(['daemon-starting', 'daemon-ready']);
 });
 
+test('the daemon of a removed node is stopped, and starts only when the node is back', () => {
+  const it = running();
+  it.step({ type: 'missing', what: 'a membership', stops: true });
+  it.pass(1000, false);
+  expect(it.done.at(-1)).toMatchObject({ type: 'stop', reason: 'shutdown' });
+  it.step({ type: 'exited', pid: it.pid(), cause: 'exited', detail: '' });
+  it.step({ type: 'ask', what: 'start', force: true });
+  it.pass(3_600_000, false);
+  expect(it.view()).toMatchObject({ state: 'stopped', desired: 'started', pid: null, failures: 0 });
+  it.step(missing(null));
+  it.pass(1000, false);
+  expect(it.done.at(-1)).toMatchObject({ type: 'start' });
+});
+
 test('one that hangs is found out also beside a kubo that misses a look now and then', () => {
   const it = running();
   it.pass(60_000);

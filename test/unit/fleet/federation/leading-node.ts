@@ -57,6 +57,7 @@ export function createLeadingNode(answers: Record<string, Answer> = {}): Leading
       isMember: (peer: string) => members.some(({ peerId }) => peerId === peer),
       nameOf: (peer: string) => peer,
     },
+    networkKeys: { keys: () => ({ sending: '0'.repeat(64) }) },
     mesh: { addresses: () => ['/ip4/10.0.0.1/tcp/4001'] },
     peers: { pace, serve: (name: string, _: string, answer: Served) => served.set(name, answer) },
   };

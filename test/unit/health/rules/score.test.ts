@@ -77,7 +77,14 @@ const alone: [ReasonCode, () => Component][] = [
       agentComponent({ ...fineAgent, files: [{ code: 'indexing-stalled', detail: 'it waits' }] }),
   ],
   ...(
-    ['dht-unreachable', 'gateway-unusable', 'announcements-overdue', 'turn-overdue'] as const
+    [
+      'dht-unreachable',
+      'gateway-unusable',
+      'announcements-overdue',
+      'turn-overdue',
+      'previous-key',
+      'unknown-peer',
+    ] as const
   ).map((code): [ReasonCode, () => Component] => [
     code,
     () => agentComponent({ ...fineAgent, files: [{ code, detail: 'why' }] }),

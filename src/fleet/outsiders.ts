@@ -1,0 +1,134 @@
+/**
+ * Watches who can reach the daemons from outside the cluster: removed machines with their keys,
+ * and connected peers that belong to no member. It uses what probes and gossip have brought.
+ */
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { DaemonView } from '../daemons/api.ts';
+import { hasOldKey } from '../daemons/kubo/kubo.ts';
+import type { Daemons } from '../daemons/local-daemons.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { Finding } from '../health/rules/score.ts';
+import type { Node } from '../node/node.ts';
+import type { DaemonType } from '../wire/enums.ts';
+import type { HealthGossip } from '../wire/health-record.ts';
+import { networkKeyFingerprint, swarmKeyText } from '../wire/network-key.ts';
+import type { AgentFederation } from './federation/federation.ts';
+import type { KuboPeers } from './federation/kubo-peering.ts';
+import { type KeyHolders, keyHoldersOf, strangersAmong } from './rules/outsiders.ts';
+
+/** Longer than a new member takes to name its daemons, and one that leaves to stop them. */
+const strangerMs: Ms = 10_000;
+
+export type OutsidersNode = Pick<Node, 'self' | 'directory' | 'trust' | 'networkKeys'>;
+
+export interface OutsidersDeps {
+  readonly node: () => OutsidersNode | null;
+  readonly health: () => Pick<HealthWatch, 'of'> | null;
+  readonly daemons: () => Pick<Daemons, 'one'>;
+  readonly federation: Pick<AgentFederation, 'record' | 'ownDaemons'>;
+  readonly kuboPeers: () => KuboPeers;
+  readonly hasPrivateKubo: boolean;
+  readonly nowMs: () => Ms;
+}
+
+export interface Exposure extends KeyHolders {
+  /** The fingerprint of the network key that this node sends. */
+  readonly key: string;
+}
+
+export interface Outsiders {
+  /** null before this node has joined. */
+  exposure(): Exposure | null;
+  findings(): Finding[];
+}
+
+const runs = (record: HealthGossip | null, type: DaemonType): boolean =>
+  record?.daemons.some((one) => one.type === type) ?? false;
+
+export function createOutsiders(deps: OutsidersDeps): Outsiders {
+  const { federation } = deps;
+  let seenMs = new Map<string, Ms>();
+  const recordOf = (peer: PeerId): HealthGossip | null => deps.health()?.of(peer).record ?? null;
+  const membersOf = ({ directory }: OutsidersNode): PeerId[] =>
+    directory.configuration().members.map(({ peerId }) => peerId);
+
+  function exposureOf(node: OutsidersNode): Exposure {
+    const key = node.networkKeys.keys().sending;
+    const { departed = [] } = node.directory.configuration();
+    const isPrivate = (peer: PeerId): boolean => recordOf(peer)?.setup?.isPrivate === true;
+    const holders = keyHoldersOf({
+      key,
+      departed,
+      isRevoked: node.trust.isRevoked,
+      // An external service reports no addresses, and has its operator's secret.
+      hasFederation: federation.record()?.peers.some((one) => one.addresses.length > 0) ?? false,
+      hasPrivateKubo: deps.hasPrivateKubo || membersOf(node).some(isPrivate),
+    });
+    return { ...holders, key: networkKeyFingerprint(key) };
+  }
+
+  function previousKeyFindings(node: OutsidersNode): Finding[] {
+    if (exposureOf(node).shutOut.length === 0) return [];
+    const { pid, folder, mode, title } = deps.daemons().one('ipfs').view();
+    const key = swarmKeyText(node.networkKeys.keys().sending);
+    const usesKey = deps.hasPrivateKubo && mode === 'managed' && pid !== null;
+    const isOld = usesKey && folder !== null && hasOldKey(folder, key);
+    const others = federation.ownDaemons().filter(({ hasOldSecret }) => hasOldSecret);
+    const titles = [...(isOld ? [title] : []), ...others.map(({ view }) => view.title)];
+    const detail = `not restarted since the rotation: ${titles.join(', ')}`;
+    return titles.length === 0 ? [] : [{ code: 'previous-key', detail }];
+  }
+
+  /** A public kubo is meant to have other peers. */
+  function kuboStrangers(node: OutsidersNode): string[] {
+    const { state, finding } = deps.daemons().one('ipfs').view();
+    if (!deps.hasPrivateKubo || state !== 'running' || !finding?.facts.private_network) return [];
+    const { connected, idsOfMembers } = deps.kuboPeers();
+    const mayRun = (peer: PeerId): boolean =>
+      recordOf(peer) === null || runs(recordOf(peer), 'ipfs');
+    const unnamed = membersOf(node).filter(
+      (peer) => peer !== node.self && !idsOfMembers.has(peer) && mayRun(peer),
+    );
+    return strangersAmong(connected, new Set(idsOfMembers.values()), unnamed.length);
+  }
+
+  /** The catalog does not list the follower of a member that also runs a service. */
+  function clusterStrangers(node: OutsidersNode): string[] {
+    const peersOf = ({ finding }: DaemonView): string[] =>
+      String(finding?.facts.cluster_peers ?? '').match(/\S+/g) ?? [];
+    const connected = new Set(federation.ownDaemons().flatMap(({ view }) => peersOf(view)));
+    if (connected.size === 0) return [];
+    const known = new Set(federation.record()?.peers.map(({ peerId }) => peerId));
+    const unnamed = membersOf(node)
+      .map(recordOf)
+      .filter((one) => runs(one, 'ipfs_cluster_service') && runs(one, 'ipfs_cluster_follow'));
+    return strangersAmong(connected, known, unnamed.length);
+  }
+
+  /** The detail is short, so it names one peer of each kind. */
+  function strangerFindings(node: OutsidersNode): Finding[] {
+    const nowMs = deps.nowMs();
+    const kinds = Object.entries({
+      kubo: kuboStrangers(node),
+      'ipfs-cluster': clusterStrangers(node),
+    });
+    seenMs = new Map(kinds.flatMap(([, ids]) => ids.map((id) => [id, seenMs.get(id) ?? nowMs])));
+    const named = kinds.flatMap(([kind, ids]) => {
+      const [first, ...rest] = ids.filter((id) => nowMs - (seenMs.get(id) ?? nowMs) >= strangerMs);
+      const more = rest.length === 0 ? '' : ` and ${rest.length} more`;
+      return first === undefined ? [] : `${kind} ${first}${more}`;
+    });
+    return named.length === 0 ? [] : [{ code: 'unknown-peer', detail: named.join(', ') }];
+  }
+
+  return {
+    exposure: () => {
+      const node = deps.node();
+      return node && exposureOf(node);
+    },
+    findings: () => {
+      const node = deps.node();
+      return node === null ? [] : [...previousKeyFindings(node), ...strangerFindings(node)];
+    },
+  };
+}
