@@ -25,7 +25,7 @@ export interface OutsidersDeps {
   readonly node: () => OutsidersNode | null;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
   readonly daemons: () => Pick<Daemons, 'one'>;
-  readonly federation: Pick<AgentFederation, 'record' | 'ownDaemons'>;
+  readonly federation: Pick<AgentFederation, 'record' | 'ownDaemons' | 'hasOldSecret'>;
   readonly kuboPeers: () => KuboPeers;
   readonly hasPrivateKubo: boolean;
   readonly nowMs: () => Ms;
@@ -73,8 +73,8 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
     const key = swarmKeyText(node.networkKeys.keys().sending);
     const usesKey = deps.hasPrivateKubo && mode === 'managed' && pid !== null;
     const isOld = usesKey && folder !== null && hasOldKey(folder, key);
-    const others = federation.ownDaemons().filter(({ hasOldSecret }) => hasOldSecret);
-    const titles = [...(isOld ? [title] : []), ...others.map(({ view }) => view.title)];
+    const others = federation.ownDaemons().filter(({ type }) => federation.hasOldSecret(type));
+    const titles = [...(isOld ? [title] : []), ...others.map((view) => view.title)];
     const detail = `not restarted since the rotation: ${titles.join(', ')}`;
     return titles.length === 0 ? [] : [{ code: 'previous-key', detail }];
   }
@@ -96,7 +96,7 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
   function clusterStrangers(node: OutsidersNode): string[] {
     const peersOf = ({ finding }: DaemonView): string[] =>
       String(finding?.facts.cluster_peers ?? '').match(/\S+/g) ?? [];
-    const connected = new Set(federation.ownDaemons().flatMap(({ view }) => peersOf(view)));
+    const connected = new Set(federation.ownDaemons().flatMap(peersOf));
     if (connected.size === 0) return [];
     const known = new Set(federation.record()?.peers.map(({ peerId }) => peerId));
     const unnamed = membersOf(node)

@@ -28,6 +28,7 @@ import { createCachedQuery } from '../../node/replica/cached-query.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { DaemonType } from '../../wire/enums.ts';
 import {
   type ClusterDaemon,
   clusterDaemonAnswerSchema,
@@ -121,7 +122,9 @@ export interface AgentFederation extends Federation {
   readonly pinsets: ReturnType<typeof createPinsets>;
   record(): FederationRecord | null;
   /** This node's managed daemons that run in the federation. */
-  ownDaemons(): { readonly view: DaemonView; readonly hasOldSecret: boolean }[];
+  ownDaemons(): DaemonView[];
+  /** Whether that daemon was last started with another secret than the present one. */
+  hasOldSecret(type: DaemonType): boolean;
 }
 
 type ReportedDaemon = Pick<FederationPeer, 'kind' | 'peerId' | 'addresses'>;
@@ -211,29 +214,26 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     return { launched, ports, facts: finding.facts };
   }
 
-  function hasOldSecret(launched: LaunchNote): boolean {
-    if (!record?.secret) return false;
+  function hasOldSecret(type: DaemonType): boolean {
+    const launched = notes.read(type);
+    if (launched === null || !record?.secret) return false;
     const secret = clusterSecretOf(record.secret, joined().networkKeys.keys().sending);
     const used = launched.secret ?? networkKeyFingerprint(record.secret);
     return used !== networkKeyFingerprint(secret);
   }
 
   function secretProblems(kind: (typeof kinds)[number]): Problem[] {
-    const daemon = runningOf(kind);
-    if (daemon === null || !hasOldSecret(daemon.launched)) return [];
+    if (runningOf(kind) === null || !hasOldSecret(kind)) return [];
     const text = 'the network key was rotated, and this peer still uses the previous secret';
     return [{ code: outdatedEverywhere, text }];
   }
 
   /** A process counts also while it does not answer, or is being stopped. */
-  function ownDaemons(): ReturnType<AgentFederation['ownDaemons']> {
-    return kinds.flatMap((kind) => {
-      const view = deps.daemons().one(kind).view();
-      const isOwn = view.mode === 'managed' && deps.config.daemons[kind]?.follow === undefined;
-      const launched = isOwn && view.pid !== null ? notes.read(kind) : null;
-      return launched === null ? [] : { view, hasOldSecret: hasOldSecret(launched) };
-    });
-  }
+  const ownDaemons = (): DaemonView[] =>
+    kinds
+      .filter((kind) => deps.config.daemons[kind]?.follow === undefined)
+      .map((kind) => deps.daemons().one(kind).view())
+      .filter(({ mode, pid }) => mode === 'managed' && pid !== null);
 
   /** A machine's addresses may change while its daemon runs, also for an adopted daemon. */
   function refreshOwn(): void {
@@ -406,6 +406,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     view: () => (record === null || deps.node() === null ? null : viewOf(record)),
     record: () => record,
     ownDaemons,
+    hasOldSecret,
     leaderService,
     expectedPins: pinsets.ask,
     templateUrl: deps.templateUrl,

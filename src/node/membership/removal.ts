@@ -8,6 +8,7 @@ import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { whyGone } from '../../consensus/departures.ts';
 import type { Mesh } from '../../mesh/api.ts';
+import { pushedMembersMax } from '../../wire/gossip-pace.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import {
   type Removal,
@@ -27,7 +28,7 @@ const staleMsMax: Ms = 5000;
 
 export interface RemovalDeps {
   readonly epoch: EpochId;
-  readonly mesh: Pick<Mesh, 'request'>;
+  readonly mesh: Pick<Mesh, 'request' | 'links'>;
   readonly peers: RequestServer;
   readonly directory: Pick<Directory, 'self' | 'configuration' | 'isMember' | 'nameOf'>;
   readonly trust: Pick<Verifier, 'isRevoked'>;
@@ -68,13 +69,23 @@ export function createRemovalWatch(deps: RemovalDeps): RemovalWatch {
     return decodeNodeMessage('removal answer', removalAnswerSchema, answer).removal;
   }
 
+  /** Links stay open, so in a large cluster the question must not open any. */
+  function votersToAsk(): PeerId[] {
+    const { members, voters } = directory.configuration();
+    if (members.length <= pushedMembersMax) return voters.filter((peer) => peer !== directory.self);
+    const linked = new Set(
+      deps.mesh.links().flatMap((link) => (link.connected ? link.peerId : [])),
+    );
+    return members.flatMap(({ peerId, votes }) => (votes && linked.has(peerId) ? peerId : []));
+  }
+
   async function round(): Promise<void> {
     const isCurrent = (replica.staleMs() ?? Number.POSITIVE_INFINITY) <= staleMsMax;
     if (isCurrent && directory.isMember(directory.self)) {
       removal = null;
       return;
     }
-    const voters = directory.configuration().voters.filter((peer) => peer !== directory.self);
+    const voters = votersToAsk();
     const voter = voters[asked % voters.length];
     if (voter === undefined || removal === 'revoked') return;
     asked += 1;
