@@ -43,7 +43,9 @@ const outsidePinset = (): Promise<string> =>
   fetch(`${outside.service}/allocations`).then((one) => one.text());
 
 beforeAll(async () => {
-  fleet = await createSharedFleet([first, second, revoked, leecher], { privateNetwork: true });
+  fleet = await createSharedFleet([first, second, revoked, leecher], {
+    kubo: { privateNetwork: true },
+  });
   const { cluster } = fleet;
   cluster.startAll();
   await cluster.voters(3);
