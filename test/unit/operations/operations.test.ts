@@ -12,6 +12,7 @@ function alone(votes: boolean, over: object = {}) {
     self: 'w2',
     certificate: () => ({ votes }),
     custody: { part: () => () => undefined, whyKept: async () => null },
+    removal: () => null,
     leadership: { view: () => ({ leader: null, term: 0 }), denied: () => false },
     peers: { serve: () => undefined },
     replica: { status: () => ({ commitIndex: 0 }), snapshotMeta: () => null },

@@ -22,6 +22,7 @@ function viewOf(
       isMember: (peer: string) => configuration.members.some(({ peerId }) => peerId === peer),
       certificateOf: () => null,
     },
+    removal: () => null,
     leadership: {
       denied: () => false,
       staleMs: () => 10,
