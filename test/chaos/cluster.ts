@@ -18,6 +18,10 @@ import { createDisk, type Disk } from './disk.ts';
 import { contentPort, httpPort, meshPort, type Network, s3Port } from './network.ts';
 
 const faketime = '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1';
+const usualConfig = {
+  content: { reserveBytes: 1024 * 1024, port: contentPort },
+  s3: { port: s3Port },
+};
 
 /** The machine's monotonic clock, as the agents log it. */
 export const machineMs = (): number => Number(process.hrtime.bigint()) / 1e6;
@@ -35,6 +39,8 @@ export interface ChaosNode {
 }
 
 export interface Cluster {
+  /** The program that the agents run. */
+  readonly program: string;
   readonly nodes: readonly ChaosNode[];
   readonly ends: readonly EndRecord[];
   /** Processes that ended though nobody asked: name and exit code. */
@@ -62,6 +68,8 @@ export interface ClusterOptions {
   /** Names whose clock will be moved. */
   readonly clocks: readonly string[];
   readonly timing: Readonly<Record<string, number>>;
+  /** Replaces the usual configuration of each node. */
+  readonly config?: Readonly<Record<string, unknown>>;
 }
 
 function placeOf({ number, data, clockFile }: ChaosNode, network: Network): Place {
@@ -108,10 +116,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     timing,
     places: nodes.map((node) => placeOf(node, network)),
     log: { keepEntries: 500, cutEntries: 1500 },
-    configOf: () => ({
-      content: { reserveBytes: 1024 * 1024, port: contentPort },
-      s3: { port: s3Port },
-    }),
+    configOf: () => options.config ?? usualConfig,
     onlyFirstStarts: true,
     onExit: (name, code, signal) => {
       ends.push({ node: name, atMs: machineMs() });
@@ -159,6 +164,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   }
 
   return {
+    program: agents.program,
     nodes,
     ends,
     surprises,

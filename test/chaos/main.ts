@@ -8,6 +8,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { powerCutOfAll } from './fleet/faults.ts';
+import { type Engine, engines } from './fleet/rules.ts';
 import { type Plant, plants } from './plants.ts';
 import { type ProductBug, productBugs } from './product-bugs.ts';
 import type { Round, RoundResult } from './round.ts';
@@ -16,12 +18,18 @@ import type { Round, RoundResult } from './round.ts';
 const bugRoundsMax = 3;
 /** A round that hangs is ended; the kernel takes its namespaces and processes away. */
 const hangSeconds = 420;
+/** A round of the profile `fleet` waits for rest several times. */
+const fleetHangSeconds = 900;
+const fleetSeconds = 120;
+/** That profile must cut the power of all machines once in so many minutes. */
+const minutesPerPowerCut = 6;
 
 const profiles: Readonly<Record<string, Round['lossy']>> = {
   fire: null,
   content: null,
   drains: null,
   distant: null,
+  fleet: null,
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
   awful: { loss: 0.2, ms: 200, jitterMs: 100 },
@@ -33,6 +41,7 @@ function usage(text: string): never {
   process.stderr.write(
     `chaos: ${text}\nnpm run chaos -- [--seed N] [--minutes M] [--rounds N] [--seconds N] ` +
       `[--profile ${Object.keys(profiles).join('|')}] [--plant ${plants.join('|')}] ` +
+      `[--engine ${engines.join('|')}] ` +
       `[--bug ${productBugs.map(({ name }) => name).join('|')}] [--keep]\n`,
   );
   process.exit(2);
@@ -47,6 +56,7 @@ function options() {
         rounds: { type: 'string' },
         seconds: { type: 'string' },
         profile: { type: 'string', default: 'fire' },
+        engine: { type: 'string' },
         plant: { type: 'string' },
         bug: { type: 'string' },
         keep: { type: 'boolean', default: false },
@@ -67,6 +77,12 @@ function numberOf(name: string, text: string | undefined, otherwise: number): nu
 const isPlant = (text: string | undefined): text is NonNullable<Plant> | undefined =>
   text === undefined || plants.some((plant) => plant === text);
 
+function engineOf(name: string | undefined, profile: string): Engine | null {
+  if (name === undefined) return null;
+  if (profile !== 'fleet') return usage('only the profile fleet takes --engine');
+  return engines.find((engine) => engine === name) ?? usage(`no engine is called ${name}`);
+}
+
 function bugOf(name: string | undefined): ProductBug | null {
   if (name === undefined) return null;
   return productBugs.find((bug) => bug.name === name) ?? usage(`no bug is called ${name}`);
@@ -83,6 +99,11 @@ function build(bug: ProductBug, dir: string): string {
 
 let child: ReturnType<typeof spawn> | null = null;
 
+function scriptOf({ fleet, isContent }: Round): string {
+  if (fleet !== undefined) return 'fleet/round.ts';
+  return isContent ? 'content-round.ts' : 'round.ts';
+}
+
 /** Runs a round in namespaces of its own; null if it did not come to its end. */
 async function play(round: Round, program: string | null): Promise<RoundResult | null> {
   const started = spawn(
@@ -94,8 +115,10 @@ async function play(round: Round, program: string | null): Promise<RoundResult |
       '--fork',
       '--kill-child',
       '--mount-proc',
+      // As the first process, a shell reaps the daemons of a killed agent. Node would not.
+      ...['sh', '-c', '"$@"; exit', 'sh'],
       process.execPath,
-      join(import.meta.dirname, round.isContent ? 'content-round.ts' : 'round.ts'),
+      join(import.meta.dirname, scriptOf(round)),
       JSON.stringify(round),
     ],
     {
@@ -104,7 +127,8 @@ async function play(round: Round, program: string | null): Promise<RoundResult |
     },
   );
   child = started;
-  const hang = setTimeout(() => started.kill('SIGKILL'), (round.seconds + hangSeconds) * 1000);
+  const secondsMax = round.seconds + (round.fleet ? fleetHangSeconds : hangSeconds);
+  const hang = setTimeout(() => started.kill('SIGKILL'), secondsMax * 1000);
   let text = '';
   for await (const data of started.stdout) text += data;
   clearTimeout(hang);
@@ -121,7 +145,10 @@ function tidyUp(dir: string, keep: boolean): void {
   if (kept.length === 0) rmSync(dir, { recursive: true, force: true });
 }
 
-type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent' | 'hasDrains' | 'isDistant'>;
+type Kind = Pick<
+  Round,
+  'plant' | 'directed' | 'lossy' | 'isContent' | 'hasDrains' | 'isDistant' | 'fleet'
+>;
 
 interface Wanted {
   readonly seed: number;
@@ -190,7 +217,8 @@ async function playAll(options: Wanted): Promise<Tally> {
     const { findings: _all, ...told } = result ?? { findings: [] };
     process.stdout.write(`${failed ? 'FAILED' : 'ok'} ${JSON.stringify(told)}${kept}\n`);
     for (const text of findings) process.stdout.write(`  ${text}\n`);
-    const again = `npm run chaos -- --seed ${round.seed} --rounds 1 --profile ${profile}`;
+    const engine = kind.fleet?.engine ? ` --engine ${kind.fleet.engine}` : '';
+    const again = `npm run chaos -- --seed ${round.seed} --rounds 1 --profile ${profile}${engine}`;
     if (failed) tally.failed.push(again);
   }
   return tally;
@@ -200,7 +228,13 @@ async function playAll(options: Wanted): Promise<Tally> {
 async function checkBug(bug: ProductBug, options: Wanted): Promise<number> {
   const bundle = mkdtempSync(join(tmpdir(), 'bellwether-bug-'));
   const directed = { faults: bug.faults, at: bug.at };
-  const kind: Kind = { plant: null, lossy: null, directed, isContent: bug.isContent ?? false };
+  const kind: Kind = {
+    plant: null,
+    lossy: null,
+    directed,
+    isContent: bug.isContent ?? false,
+    ...(bug.isFleet && { fleet: { engine: 'ipfs-cluster' } }),
+  };
   const asked = { ...options, kind, rounds: Math.min(options.rounds, bugRoundsMax) };
   try {
     const program = build(bug, bundle);
@@ -218,6 +252,15 @@ async function checkBug(bug: ProductBug, options: Wanted): Promise<number> {
   }
 }
 
+/** Prints how often all machines lost power. Returns whether that suffices for the run's length. */
+function reportPowerCuts(faults: ReadonlyMap<string, number>, minutes: number): boolean {
+  const cuts = faults.get(powerCutOfAll) ?? 0;
+  const wanted = Math.floor(minutes / minutesPerPowerCut);
+  const lack = cuts < wanted ? `, but ${wanted} are needed` : '';
+  process.stdout.write(`power cuts of all machines: ${cuts}${lack}\n`);
+  return cuts >= wanted;
+}
+
 async function main(): Promise<number> {
   const given = options();
   const { profile, plant } = given;
@@ -229,12 +272,15 @@ async function main(): Promise<number> {
   const minutes = numberOf('minutes', given.minutes, 5);
   const seed = numberOf('seed', given.seed, Date.now() % 1_000_000_000);
   const isContent = profile === 'content' || profile === 'drains';
+  const isFleet = profile === 'fleet';
+  const engine = engineOf(given.engine, profile);
+  const usualSeconds = isFleet ? fleetSeconds : 45;
   const wanted: Wanted = {
     seed,
     profile,
     rounds: numberOf('rounds', given.rounds, Infinity),
     endMs: performance.now() + minutes * 60_000,
-    fireSeconds: numberOf('seconds', given.seconds, isContent ? minutes * 60 : 45),
+    fireSeconds: numberOf('seconds', given.seconds, isContent ? minutes * 60 : usualSeconds),
     keep: given.keep,
     kind: {
       plant: plant ?? null,
@@ -243,6 +289,7 @@ async function main(): Promise<number> {
       isContent,
       hasDrains: profile === 'drains',
       isDistant: profile === 'distant',
+      ...(isFleet && { fleet: { engine } }),
     },
     program: null,
     wanted: null,
@@ -256,8 +303,9 @@ async function main(): Promise<number> {
       `${total.operations} operations judged, ${total.acknowledged} writes counted, ` +
       `${total.elections} elections, ${total.intervals} acting intervals, ${total.orders} orders\n`,
   );
+  const hasPowerCuts = !isFleet || reportPowerCuts(faults, given.rounds ? 0 : minutes);
   for (const command of failed) process.stdout.write(`again: ${command}\n`);
-  return failed.length > 0 ? 1 : 0;
+  return failed.length > 0 || !hasPowerCuts ? 1 : 0;
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const)

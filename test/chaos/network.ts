@@ -7,7 +7,7 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createLinkProxies, type LinkProxies } from './link-proxy.ts';
-import { line } from './shell.ts';
+import { line, sh } from './shell.ts';
 import { createWire, type Wire } from './wire.ts';
 
 export const meshPort = 4101;
@@ -20,6 +20,10 @@ export interface Network {
   readonly namespace: (node: number) => string;
   /** What `from` sends no longer reaches `to`. */
   cut(from: number, to: number): Promise<void>;
+  /** Nothing passes between this node and the others on these ports. */
+  cutPorts(node: number, ports: readonly number[]): Promise<void>;
+  /** This process reaches these loopback ports of a node under the node's address. */
+  expose(node: number, ports: readonly number[]): Promise<void>;
   /** Both ends of whatever passes between the two get a reset. */
   reset(a: number, b: number): Promise<void>;
   /** A share of all packets between nodes is lost; 0 ends it. */
@@ -57,6 +61,21 @@ async function addNode(node: number): Promise<void> {
     `ip route add default via ${gatewayOf(node)}`,
   ])
     await line(`ip -n ${ns} ${command.slice(3)}`);
+}
+
+async function cutPorts(node: number, ports: readonly number[]): Promise<void> {
+  const match = `-p tcp -m multiport --ports ${ports.join()}`;
+  for (const end of ['-s', '-d'])
+    await line(`iptables -w -A FORWARD ${end} ${addressOf(node)} ${match} -j DROP`);
+}
+
+async function expose(node: number, ports: readonly number[]): Promise<void> {
+  const inside = `--net=/run/netns/${namespaceOf(node)}`;
+  await sh('nsenter', inside, 'sh', '-c', 'echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet');
+  await line(
+    `nsenter ${inside} iptables -w -t nat -A PREROUTING -s ${gatewayOf(node)} -p tcp ` +
+      `-m multiport --dports ${ports.join()} -j DNAT --to-destination 127.0.0.1`,
+  );
 }
 
 /** Every pair of nodes talks through a proxy of ours. */
@@ -100,6 +119,8 @@ export async function createNetwork(options: {
   return {
     address: addressOf,
     namespace: namespaceOf,
+    cutPorts,
+    expose,
     cut: async (from, to) => {
       if (proxies !== null) proxies.hold(from, to);
       else await line(`iptables -w -A FORWARD -s ${addressOf(from)} -d ${addressOf(to)} -j DROP`);

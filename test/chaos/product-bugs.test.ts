@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { plant } from '../../src/sim/bugs/bugs.ts';
 import { faults } from './faults.ts';
+import { fleetFaults } from './fleet/faults.ts';
 import { productBugs } from './product-bugs.ts';
 
 const source = (file: string): string =>
@@ -11,5 +12,6 @@ const source = (file: string): string =>
 test.each(productBugs.map((bug) => [bug.name, bug] as const))('%s applies', (_, bug) => {
   const files = new Set(bug.edits.map(({ file }) => file));
   for (const file of files) expect(plant(bug, file, source(file))).not.toBe(source(file));
-  expect(faults.map(({ name }) => name)).toEqual(expect.arrayContaining([...bug.faults]));
+  const known = bug.isFleet ? fleetFaults : faults;
+  expect(known.map(({ name }) => name)).toEqual(expect.arrayContaining([...bug.faults]));
 });

@@ -11,6 +11,8 @@ export interface ProductBug extends PlantedBug, Directed {
   readonly finding: RegExp;
   /** The content profile finds it, with its own faults. */
   readonly isContent?: boolean;
+  /** The profile `fleet` finds it, on the engine ipfs-cluster, and has its faults. */
+  readonly isFleet?: boolean;
 }
 
 export const productBugs: readonly ProductBug[] = [
@@ -134,5 +136,20 @@ export const productBugs: readonly ProductBug[] = [
     at: 'leader',
     isContent: true,
     finding: /wrong links: |lost: |short: /,
+  },
+  {
+    name: 'absence-is-unpin',
+    what: 'a pin that the services lack counts as unpinned, although nobody saw an unpin',
+    edits: [
+      {
+        file: 'replication/adoption/removal-rules.ts',
+        find: "if (absence.wasListed) return 'remove';",
+        replace: "if (absence.isEverywhere) return 'remove';",
+      },
+    ],
+    faults: ['power cut of all machines'],
+    at: 'leader',
+    isFleet: true,
+    finding: /lost: /,
   },
 ];

@@ -17,6 +17,7 @@ import { type Directed, episode, type Scene } from './faults.ts';
 import { createFileClients, createName } from './file-clients.ts';
 import type { FileCall } from './file-linearizability.ts';
 import { judgeFiles } from './file-linearizability.ts';
+import type { Engine } from './fleet/rules.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
 import type { Plant } from './plants.ts';
@@ -32,6 +33,8 @@ export interface Round {
   readonly isContent: boolean;
   /** That round drains nodes, instead of damaging their stores. */
   readonly hasDrains?: boolean;
+  /** The round of fleet/round.ts runs instead. Without an engine, the seed picks one. */
+  readonly fleet?: { readonly engine: Engine | null };
   /** The nodes are far apart, and use the timing of the preset `wan`. */
   readonly isDistant?: boolean;
   /** The faults to try, and where; null: by the seed. */

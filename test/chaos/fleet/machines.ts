@@ -1,0 +1,171 @@
+/**
+ * The machines of the profile `fleet`: agents with their managed daemons, each machine in its own
+ * network namespace and on its own disk. The round has a process namespace of its own, so every
+ * process that is found here descends from it.
+ */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { present } from '../../../src/base/assert.ts';
+import { daemonsFolder } from '../../daemons/binaries.ts';
+import { until } from '../../e2e/ask.ts';
+import { type Ended, runCommand } from '../../e2e/command.ts';
+import { type ChaosNode, createCluster } from '../cluster.ts';
+import { contentPort, createNetwork } from '../network.ts';
+import { createDaemonLogs } from './daemon-logs.ts';
+import type { Engine } from './rules.ts';
+
+const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
+const apiPorts = { kubo: 5001, service: 9094, follower: 9097 };
+/** Longer than any fault, so that a client waits for a frozen process. */
+const requestMsMax = 60_000;
+
+/** `peer` is the machine's ipfs-cluster daemon: a service or the follower. */
+export type Program = 'agent' | 'kubo' | 'peer';
+
+export interface Answer {
+  /** `refused`: nothing listened, so nothing happened. `silent`: anything may have happened. */
+  readonly status: number | 'refused' | 'silent';
+  readonly text: string;
+}
+
+export const isOk = ({ status }: Answer): boolean => typeof status === 'number' && status < 300;
+export const isFollower = ({ name }: ChaosNode): boolean => name.startsWith('leecher');
+
+export const peerTypeOf = (node: ChaosNode): string =>
+  isFollower(node) ? 'ipfs_cluster_follow' : 'ipfs_cluster_service';
+
+async function request(url: string, init: RequestInit): Promise<Answer> {
+  try {
+    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(requestMsMax) });
+    return { status: response.status, text: await response.text() };
+  } catch (thrown) {
+    const { code } = ((thrown as Error).cause ?? {}) as NodeJS.ErrnoException;
+    return { status: code === 'ECONNREFUSED' ? 'refused' : 'silent', text: `${code ?? thrown}` };
+  }
+}
+
+/** A process may end at any moment. */
+function unlessGone<T>(work: () => T): T | null {
+  try {
+    return work();
+  } catch (thrown) {
+    const { code = '' } = thrown as NodeJS.ErrnoException;
+    if (['ENOENT', 'ESRCH', 'EACCES'].includes(code)) return null;
+    throw thrown;
+  }
+}
+
+function programOf(pid: number): Program {
+  const command = unlessGone(() => readFileSync(`/proc/${pid}/comm`, 'utf8')) ?? '';
+  if (command.startsWith('ipfs-cluster')) return 'peer';
+  return command.startsWith('ipfs') ? 'kubo' : 'agent';
+}
+
+export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) unlessGone(() => process.kill(pid, signal));
+}
+
+const configOf = (engine: Engine) => ({
+  workersMayLead: true,
+  content: { engine, reserveBytes: 1024 * 1024, port: contentPort },
+  index: { enabled: false },
+  daemons: {
+    coolDownMs: 5000,
+    ipfs: { mode: 'managed', privateNetwork: true },
+    ipfs_cluster_service: { mode: 'by-role' },
+    ipfs_cluster_follow: { mode: 'by-role' },
+  },
+});
+
+export type Fleet = Awaited<ReturnType<typeof createFleet>>;
+
+export async function createFleet(dir: string, engine: Engine) {
+  process.env.BELLWETHER_DAEMONS_DIR ??= daemonsFolder();
+  const network = await createNetwork({ nodes: names.length, through: 'router' });
+  const cluster = await createCluster({
+    dir,
+    names,
+    network,
+    clocks: [],
+    timing: { holdMs: 3000, voterGraceMs: 8000, repairGraceMs: 5000 },
+    config: configOf(engine),
+  });
+  const { nodes } = cluster;
+  const logs = createDaemonLogs(dir);
+  for (const { number } of nodes) await network.expose(number, Object.values(apiPorts));
+  const urlOf = ({ number }: ChaosNode, port: number) =>
+    `http://${network.address(number)}:${port}`;
+
+  /** The processes of a machine, or only those of some of its programs. */
+  function pidsOf(node: ChaosNode, programs?: readonly Program[]): number[] {
+    const { ino } = statSync(`/run/netns/${network.namespace(node.number)}`);
+    return readdirSync('/proc')
+      .map(Number)
+      .filter((pid) => pid > 0 && unlessGone(() => statSync(`/proc/${pid}/ns/net`).ino) === ino)
+      .filter((pid) => programs?.includes(programOf(pid)) ?? true);
+  }
+
+  /** Resolves when no process is left on these machines. */
+  async function killAll(machines: readonly ChaosNode[]): Promise<void> {
+    const areGone = (): true | null => {
+      const pids = machines.flatMap((node) => pidsOf(node));
+      signalAll(pids, 'SIGKILL');
+      return (pids.length === 0 && !machines.some(cluster.running)) || null;
+    };
+    await until('the killed processes are gone', areGone, { deadlineMs: 30_000 });
+  }
+
+  /** Whatever these machines have not synced is lost. They stay off. */
+  async function cutPower(machines: readonly ChaosNode[]): Promise<void> {
+    // No process may see its disk fail, or hear that another machine has gone.
+    for (const node of machines) signalAll(pidsOf(node), 'SIGSTOP');
+    machines.forEach(logs.keep);
+    await Promise.all(machines.map(({ disk }) => disk.abort()));
+    await killAll(machines);
+    await Promise.all(machines.map(({ disk }) => disk.repair()));
+    machines.forEach(logs.rewind);
+  }
+
+  /** Runs a command. Its cache is in the round's folder. */
+  const run = (...words: string[]): Promise<Ended> =>
+    runCommand(cluster.program, words, { env: { HOME: dir, XDG_CACHE_HOME: join(dir, 'cache') } });
+
+  return {
+    dir,
+    engine,
+    cluster,
+    network,
+    nodes,
+    services: nodes.filter((node) => !isFollower(node)),
+    first: present(nodes[0], 'the first master'),
+    follower: present(nodes.find(isFollower), 'the follower'),
+    pidsOf,
+    logs,
+    cutPower,
+    run,
+    runOn: (node: ChaosNode, ...words: string[]): Promise<Ended> =>
+      run(...words, '--url', node.url, '--token', cluster.token(node)),
+    agent: (node: ChaosNode, method: string, path: string, body?: Buffer | object) => {
+      const isBytes = Buffer.isBuffer(body);
+      const type = isBytes ? 'application/octet-stream' : 'application/json';
+      return request(`${node.url}${path}`, {
+        method,
+        headers: {
+          authorization: `Bearer ${cluster.token(node)}`,
+          ...(body && { 'content-type': type }),
+        },
+        body: isBytes ? body : JSON.stringify(body),
+      });
+    },
+    peer: (node: ChaosNode, method: string, path: string): Promise<Answer> => {
+      const port = isFollower(node) ? apiPorts.follower : apiPorts.service;
+      return request(`${urlOf(node, port)}${path}`, { method });
+    },
+    kubo: (node: ChaosNode, path: string, file?: Buffer): Promise<Answer> => {
+      const body = new FormData();
+      if (file !== undefined) body.set('file', new Blob([file]));
+      const url = `${urlOf(node, apiPorts.kubo)}/api/v0/${path}`;
+      return request(url, { method: 'POST', body: file === undefined ? null : body });
+    },
+  };
+}
