@@ -68,6 +68,7 @@ export interface ClusterOptions {
   /** Names whose clock will be moved. */
   readonly clocks: readonly string[];
   readonly timing: Readonly<Record<string, number>>;
+  readonly diskMegabytes?: number;
   /** Replaces the usual configuration of each node. */
   readonly config?: Readonly<Record<string, unknown>>;
 }
@@ -96,7 +97,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   const excused = new Set<string>();
   const nodes: ChaosNode[] = [];
   for (const [number, name] of options.names.entries()) {
-    const disk = await createDisk(dir, name);
+    const disk = await createDisk(dir, name, options.diskMegabytes);
     const clockFile = options.clocks.includes(name) ? join(dir, `${name}.clock`) : null;
     nodes.push({
       number,

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { line, sh } from './shell.ts';
 
-const megabytes = 384;
 /** The kernel lets go of a killed process's files a moment after the process is gone. */
 const letGoMs = 10_000;
 
@@ -45,7 +44,7 @@ export interface Disk {
   repair(): Promise<void>;
 }
 
-export async function createDisk(place: string, name: string): Promise<Disk> {
+export async function createDisk(place: string, name: string, megabytes = 384): Promise<Disk> {
   const dir = join(place, name);
   const image = join(place, `${name}.img`);
   const ballast = join(dir, 'ballast');

@@ -25,7 +25,6 @@ export interface Strike {
   /** The machine to hit, unless the fault hits all. */
   readonly node: ChaosNode;
   readonly ms: number;
-  readonly say: (text: string) => void;
 }
 
 export interface FleetFault {
@@ -34,10 +33,10 @@ export interface FleetFault {
   readonly strike: (strike: Strike) => Promise<boolean | undefined>;
 }
 
-function somePrograms({ prng, say }: Strike): readonly Program[] {
+function somePrograms({ fleet, prng }: Strike): readonly Program[] {
   const choices = [['agent'], ['kubo'], ['peer'], ['kubo', 'peer'], ['agent', 'kubo', 'peer']];
   const programs = prng.pick(choices) as Program[];
-  say(`it hits: ${programs.join(', ')}`);
+  fleet.say(`it hits: ${programs.join(', ')}`);
   return programs;
 }
 
@@ -68,16 +67,16 @@ async function freeze(pids: readonly number[], ms: number): Promise<undefined> {
   signalAll(pids, 'SIGCONT');
 }
 
-async function slowDown({ fleet, prng, node, ms, say }: Strike): Promise<undefined> {
+async function slowDown({ fleet, prng, node, ms }: Strike): Promise<undefined> {
   const program = prng.pick(['kubo', 'peer'] as const);
-  say(`it hits: ${program}`);
+  fleet.say(`it hits: ${program}`);
   for (const endMs = performance.now() + 2 * ms; performance.now() < endMs; await wait(runsMs))
     await freeze(fleet.pidsOf(node, [program]), standsMs);
 }
 
-async function cutPorts({ fleet, prng, node, ms, say }: Strike): Promise<undefined> {
+async function cutPorts({ fleet, prng, node, ms }: Strike): Promise<undefined> {
   const [whose, ports] = prng.pick(Object.entries(portsOf));
-  say(`it hits the ports of: ${whose}`);
+  fleet.say(`it hits the ports of: ${whose}`);
   await fleet.network.cutPorts(node.number, ports);
   await wait(ms);
   await fleet.network.heal();
@@ -100,9 +99,9 @@ async function wipePinsets({ fleet, ms }: Strike, machines: readonly ChaosNode[]
   return undefined;
 }
 
-async function command({ fleet, say }: Strike, ...words: string[]): Promise<boolean> {
+async function command({ fleet }: Strike, ...words: string[]): Promise<boolean> {
   const { exit, err } = await fleet.runOn(fleet.first, ...words);
-  if (exit !== 0) say(`${words.join(' ')} exited with ${exit}: ${err.trim()}`);
+  if (exit !== 0) fleet.say(`${words.join(' ')} exited with ${exit}: ${err.trim()}`);
   return exit === 0;
 }
 
@@ -127,10 +126,10 @@ export const fleetFaults: readonly FleetFault[] = [
 
 /** Cuts some ports of a machine for as long as another fault lasts. */
 export async function withCutPorts<T>(strike: Strike, fault: () => Promise<T>): Promise<T> {
-  const { fleet, prng, say } = strike;
+  const { fleet, prng } = strike;
   const node = prng.pick(fleet.nodes);
   const whose = prng.pick(['ipfs-cluster', 'kubo'] as const);
-  say(`meanwhile, the ports of ${whose} are cut on ${node.name}`);
+  fleet.say(`meanwhile, the ports of ${whose} are cut on ${node.name}`);
   await fleet.network.cutPorts(node.number, portsOf[whose]);
   const result = await fault();
   await fleet.network.heal();

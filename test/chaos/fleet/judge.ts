@@ -57,27 +57,39 @@ async function examine(fleet: Fleet, files: readonly FleetFile[]) {
   }
 }
 
-/** Returns the reading that passed. The error has a line for each finding, which names `stage`. */
+function keepEvidence(dir: string, evidence: object): void {
+  const withLists = (_key: string, value: unknown) => (value instanceof Set ? [...value] : value);
+  writeFileSync(join(dir, 'stores.json'), JSON.stringify(evidence, withLists, 1));
+}
+
+export interface Stage {
+  readonly name: string;
+  /** A kind of finding that the next stage waits for, because it takes long to end. */
+  readonly postponed?: string;
+}
+
+/** Returns the reading that passed. The error has a line for each finding. */
 export async function judge(
   fleet: Fleet,
   files: readonly FleetFile[],
-  stage: string,
+  stage: Stage,
 ): Promise<MachineReading[]> {
   let fewest = { count: Infinity, sinceMs: performance.now() };
+  let awaited = '';
+  fleet.say(`judging ${stage.name}`);
   for (let losses = 0; ; await wait(everyMs)) {
-    const { machines, findings } = await examine(fleet, files);
+    const { machines, findings: all } = await examine(fleet, files);
+    const findings = all.filter((finding) => kindOf(finding) !== stage.postponed);
     if (findings.length === 0) return machines;
-    losses = findings.some((finding) => kindOf(finding) === 'lost') ? losses + 1 : 0;
+    const kinds = [...new Set(findings.map(kindOf))].sort();
+    if (kinds.join(', ') !== awaited) fleet.say(`waiting for the end of: ${kinds.join(', ')}`);
+    awaited = kinds.join(', ');
+    losses = kinds.includes('lost') ? losses + 1 : 0;
     if (machines.length > 0 && findings.length < fewest.count)
       fewest = { count: findings.length, sinceMs: performance.now() };
     if (losses < lossReadings && performance.now() < fewest.sinceMs + stalledMsMax) continue;
-    const withLists = (_key: string, value: unknown) => (value instanceof Set ? [...value] : value);
-    const evidence = JSON.stringify({ findings, machines }, withLists, 1);
-    writeFileSync(join(fleet.dir, 'stores.json'), evidence);
-    throw new Error(
-      shortened(findings)
-        .map((finding) => `${stage}, ${finding}`)
-        .join('\n'),
-    );
+    keepEvidence(fleet.dir, { findings, machines });
+    const lines = shortened(findings).map((finding) => `${stage.name}, ${finding}`);
+    throw new Error(lines.join('\n'));
   }
 }

@@ -3,7 +3,7 @@
  * network namespace and on its own disk. The round has a process namespace of its own, so every
  * process that is found here descends from it.
  */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../../src/base/assert.ts';
 import { daemonsFolder } from '../../daemons/binaries.ts';
@@ -16,6 +16,8 @@ import type { Engine } from './rules.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const apiPorts = { kubo: 5001, service: 9094, follower: 9097 };
+/** A restore wants room for the default reserve. */
+const diskMegabytes = 1024;
 /** Longer than any fault, so that a client waits for a frozen process. */
 const requestMsMax = 60_000;
 
@@ -88,6 +90,7 @@ export async function createFleet(dir: string, engine: Engine) {
     network,
     clocks: [],
     timing: { holdMs: 3000, voterGraceMs: 8000, repairGraceMs: 5000 },
+    diskMegabytes,
     config: configOf(engine),
   });
   const { nodes } = cluster;
@@ -126,6 +129,12 @@ export async function createFleet(dir: string, engine: Engine) {
     machines.forEach(logs.rewind);
   }
 
+  function say(text: string): void {
+    const line = `  ${new Date().toISOString()} ${text}\n`;
+    process.stderr.write(line);
+    appendFileSync(join(dir, 'round.log'), line);
+  }
+
   /** Runs a command. Its cache is in the round's folder. */
   const run = (...words: string[]): Promise<Ended> =>
     runCommand(cluster.program, words, { env: { HOME: dir, XDG_CACHE_HOME: join(dir, 'cache') } });
@@ -142,6 +151,7 @@ export async function createFleet(dir: string, engine: Engine) {
     pidsOf,
     logs,
     cutPower,
+    say,
     run,
     runOn: (node: ChaosNode, ...words: string[]): Promise<Ended> =>
       run(...words, '--url', node.url, '--token', cluster.token(node)),

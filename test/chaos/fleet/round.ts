@@ -3,7 +3,7 @@
  * faults. They are judged after healing, after a backup and a restore, and after one more add.
  * main.ts starts it in namespaces of its own, with the round as JSON.
  */
-import { appendFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../../../src/base/assert.ts';
@@ -34,16 +34,11 @@ const engine =
   round.fleet?.engine ?? present(enginesInTurn[round.seed % enginesInTurn.length], 'an engine');
 const prng = createPrng(round.seed);
 const fleet = await createFleet(round.dir, engine);
+const { say } = fleet;
 const requests = createRequests(fleet);
 const files: FleetFile[] = [];
 const users = { fleet, requests, files, prng: prng.fork() };
 const faults: Record<string, number> = {};
-
-function say(text: string): void {
-  const line = `  ${new Date().toISOString()} ${text}\n`;
-  process.stderr.write(line);
-  appendFileSync(join(round.dir, 'round.log'), line);
-}
 
 async function untilDaemonsRun(): Promise<void> {
   const seen = async () =>
@@ -89,7 +84,7 @@ async function burn(): Promise<void> {
   const endMs = performance.now() + round.seconds * 1000;
   for (const fault of schedule()) {
     const node = await pickTarget();
-    const strike = { fleet, prng: prng.fork(), node, ms: 2000 + prng.int(10_000), say };
+    const strike = { fleet, prng: prng.fork(), node, ms: 2000 + prng.int(10_000) };
     say(`${fault.name}; ${node.name}, ${strike.ms} ms`);
     const hit = () => fault.strike(strike);
     const isDone = await (prng.chance(0.25) ? withCutPorts(strike, hit) : hit());
@@ -118,11 +113,6 @@ async function addOneMore(): Promise<void> {
   await until('the restored cluster takes an add', isAdded, { deadlineMs, everyMs: 500 });
 }
 
-async function judgeNow(stage: string) {
-  say(`judging ${stage}`);
-  return judge(fleet, files, stage);
-}
-
 async function play(): Promise<void> {
   say(`round ${round.seed} on the engine ${engine}`);
   for (const node of fleet.nodes) fleet.cluster.start(node);
@@ -131,14 +121,14 @@ async function play(): Promise<void> {
   say('the clients begin');
   const stopClients = startClients(users);
   await untilWarm().then(burn).finally(stopClients);
-  await judgeNow('after the faults');
+  await judge(fleet, files, { name: 'after the faults', postponed: 'not freed' });
   if (engine === 'ipfs-cluster') await pinAndUnpinQuietly(users);
-  const [machine] = await judgeNow('before the backup');
+  const [machine] = await judge(fleet, files, { name: 'before the backup' });
   say('backing up and restoring');
   await backUpAndRestore(present(machine, 'a reading').catalog);
-  await judgeNow('after the restore');
+  await judge(fleet, files, { name: 'after the restore' });
   await addOneMore();
-  await judgeNow('after one more add');
+  await judge(fleet, files, { name: 'after one more add' });
   say('passed');
 }
 

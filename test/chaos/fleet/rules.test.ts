@@ -101,7 +101,7 @@ test.each<[string, Partial<FileHistory>, Holders]>([
   ['still listed', removed, { pinset: all }],
   ['still listed', unpinned, { pinset: all }],
   ['not freed', removed, { inKubo: ['follower'] }],
-  ['not freed', { ...removed, sourceOn: 'c' }, inKuboOf('c')],
+  ['not unpinned', { ...removed, sourceOn: 'c' }, inKuboOf('c')],
   ['own pin gone', own, { inKubo: ['c'] }],
   ['own pin gone', own, { kuboPins: ['c'] }],
 ])('a false history is found as "%s"', (kind, file, holders) => {

@@ -113,12 +113,12 @@ function* pinnedFindings({ cid }: FileHistory, machines: readonly MachineReading
 
 function* leftInKuboFindings(file: FileHistory, machines: readonly MachineReading[]) {
   const { cid, ownPinOn, sourceOn } = file;
-  const keepers = machines.filter(
-    ({ name, kuboPins, inKubo }) =>
-      name !== ownPinOn && (kuboPins.has(cid) || (name !== sourceOn && inKubo.has(cid))),
-  );
-  if (keepers.length > 0)
-    yield `not freed: ${cid} was removed, and is in kubo on [${keepers.map(({ name }) => name)}]`;
+  const others = machines.filter(({ name }) => name !== ownPinOn);
+  const pinners = having(others, 'kuboPins', cid);
+  const keepers = having(others, 'inKubo', cid).filter((name) => name !== sourceOn);
+  if (pinners.length > 0)
+    yield `not unpinned: the removed ${cid} is pinned in kubo on [${pinners}]`;
+  else if (keepers.length > 0) yield `not freed: the removed ${cid} outlasts a gc on [${keepers}]`;
 }
 
 function* ownPinFindings({ cid, ownPinOn }: FileHistory, machines: readonly MachineReading[]) {
