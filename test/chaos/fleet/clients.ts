@@ -42,21 +42,23 @@ export function startClients(deps: ClientsDeps): () => Promise<void> {
       return;
     own.push(file);
     files.push(file);
-    if (kind >= 5) await requests.add(file, prng.pick(fleet.services));
-    else if (kind >= 2) await requests.pinInCluster(file, prng.pick(fleet.services));
+    if (kind < 2) return;
+    const send = kind < 5 && fleet.hasPeers ? requests.pinInCluster : requests.add;
+    await send(file, prng.pick(fleet.services));
   }
 
   async function change(prng: Prng, file: FleetFile): Promise<unknown> {
     const node = prng.pick(fleet.services);
     const fate = fateOf(file.steps, fleet.engine);
     const isWanted = file.steps.findLast(({ type }) => type !== 'listed')?.type === 'pin';
+    const isForCluster = prng.chance(0.35) && fleet.hasPeers;
     if (fate === 'offered' && prng.chance(0.5)) return requests.lookUp(file, node);
     if (prng.chance(isWanted ? 0.8 : 0.1)) {
-      if (prng.chance(0.6) || clusterUnpins >= clusterUnpinsMax) return requests.remove(file, node);
+      if (!isForCluster || clusterUnpins >= clusterUnpinsMax) return requests.remove(file, node);
       clusterUnpins += 1;
       return requests.unpinInCluster(file, node);
     }
-    if (prng.chance(0.3)) return requests.pinInCluster(file, node);
+    if (isForCluster) return requests.pinInCluster(file, node);
     return file.ownPinOn === null ? requests.add(file, node) : requests.pin(file, node);
   }
 

@@ -29,13 +29,20 @@ export interface Strike {
 
 export interface FleetFault {
   readonly name: string;
+  readonly needsPeers?: boolean;
   /** False: the fleet has refused a command, as it may while it recovers. */
   readonly strike: (strike: Strike) => Promise<boolean | undefined>;
 }
 
 function somePrograms({ fleet, prng }: Strike): readonly Program[] {
-  const choices = [['agent'], ['kubo'], ['peer'], ['kubo', 'peer'], ['agent', 'kubo', 'peer']];
-  const programs = prng.pick(choices) as Program[];
+  const choices: Program[][] = [
+    ['agent'],
+    ['kubo'],
+    ['peer'],
+    ['kubo', 'peer'],
+    ['agent', 'kubo', 'peer'],
+  ];
+  const programs = prng.pick(choices.filter((one) => fleet.hasPeers || one[0] !== 'peer'));
   fleet.say(`it hits: ${programs.join(', ')}`);
   return programs;
 }
@@ -68,14 +75,16 @@ async function freeze(pids: readonly number[], ms: number): Promise<undefined> {
 }
 
 async function slowDown({ fleet, prng, node, ms }: Strike): Promise<undefined> {
-  const program = prng.pick(['kubo', 'peer'] as const);
+  const program = fleet.hasPeers && prng.chance(0.5) ? 'peer' : 'kubo';
   fleet.say(`it hits: ${program}`);
   for (const endMs = performance.now() + 2 * ms; performance.now() < endMs; await wait(runsMs))
     await freeze(fleet.pidsOf(node, [program]), standsMs);
 }
 
 async function cutPorts({ fleet, prng, node, ms }: Strike): Promise<undefined> {
-  const [whose, ports] = prng.pick(Object.entries(portsOf));
+  const [whose, ports] = prng.pick(
+    Object.entries(portsOf).filter(([name]) => fleet.hasPeers || name !== 'ipfs-cluster'),
+  );
   fleet.say(`it hits the ports of: ${whose}`);
   await fleet.network.cutPorts(node.number, ports);
   await wait(ms);
@@ -105,20 +114,30 @@ async function command({ fleet }: Strike, ...words: string[]): Promise<boolean> 
   return exit === 0;
 }
 
-const restartInTurn = (strike: Strike): Promise<boolean> =>
-  command(strike, 'daemon', 'restart', strike.prng.pick(['ipfs', 'ipfs_cluster_service']), '--all');
+function restartInTurn(strike: Strike): Promise<boolean> {
+  const type = strike.fleet.hasPeers && strike.prng.chance(0.5) ? 'ipfs_cluster_service' : 'ipfs';
+  return command(strike, 'daemon', 'restart', type, '--all');
+}
 
 export const fleetFaults: readonly FleetFault[] = [
   { name: powerCutOfAll, strike: (it) => cutPower(it, it.fleet.nodes) },
   { name: 'power cut of one machine', strike: (it) => cutPower(it, [it.node]) },
   { name: 'kill', strike: (it) => kill(it, [it.node], somePrograms(it)) },
   { name: 'kill on all machines', strike: (it) => kill(it, it.fleet.nodes, somePrograms(it)) },
-  { name: 'kill of all services', strike: (it) => kill(it, it.fleet.services, ['peer']) },
+  {
+    name: 'kill of all services',
+    needsPeers: true,
+    strike: (it) => kill(it, it.fleet.services, ['peer']),
+  },
   { name: 'freeze', strike: (it) => freeze(it.fleet.pidsOf(it.node, somePrograms(it)), it.ms) },
   { name: 'slow daemon', strike: slowDown },
   { name: 'cut ports', strike: cutPorts },
-  { name: 'wiped pinset', strike: (it) => wipePinsets(it, [it.node]) },
-  { name: 'wiped pinsets of all services', strike: (it) => wipePinsets(it, it.fleet.services) },
+  { name: 'wiped pinset', needsPeers: true, strike: (it) => wipePinsets(it, [it.node]) },
+  {
+    name: 'wiped pinsets of all services',
+    needsPeers: true,
+    strike: (it) => wipePinsets(it, it.fleet.services),
+  },
   { name: 'switchover', strike: (it) => command(it, 'switchover') },
   { name: 'restart in turn', strike: restartInTurn },
   { name: 'key rotation', strike: (it) => command(it, 'network-key', 'rotate') },
@@ -128,7 +147,7 @@ export const fleetFaults: readonly FleetFault[] = [
 export async function withCutPorts<T>(strike: Strike, fault: () => Promise<T>): Promise<T> {
   const { fleet, prng } = strike;
   const node = prng.pick(fleet.nodes);
-  const whose = prng.pick(['ipfs-cluster', 'kubo'] as const);
+  const whose = fleet.hasPeers && prng.chance(0.5) ? 'ipfs-cluster' : 'kubo';
   fleet.say(`meanwhile, the ports of ${whose} are cut on ${node.name}`);
   await fleet.network.cutPorts(node.number, portsOf[whose]);
   const result = await fault();

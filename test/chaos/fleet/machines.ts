@@ -12,7 +12,7 @@ import { type Ended, runCommand } from '../../e2e/command.ts';
 import { type ChaosNode, createCluster } from '../cluster.ts';
 import { contentPort, createNetwork } from '../network.ts';
 import { createDaemonLogs } from './daemon-logs.ts';
-import type { Engine } from './rules.ts';
+import { type Engine, hasPeers } from './rules.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const apiPorts = { kubo: 5001, service: 9094, follower: 9097 };
@@ -74,8 +74,8 @@ const configOf = (engine: Engine) => ({
   daemons: {
     coolDownMs: 5000,
     ipfs: { mode: 'managed', privateNetwork: true },
-    ipfs_cluster_service: { mode: 'by-role' },
-    ipfs_cluster_follow: { mode: 'by-role' },
+    ipfs_cluster_service: { mode: hasPeers(engine) ? 'by-role' : 'off' },
+    ipfs_cluster_follow: { mode: hasPeers(engine) ? 'by-role' : 'off' },
   },
 });
 
@@ -142,6 +142,7 @@ export async function createFleet(dir: string, engine: Engine) {
   return {
     dir,
     engine,
+    hasPeers: hasPeers(engine),
     cluster,
     network,
     nodes,

@@ -94,10 +94,10 @@ export function createRequests(fleet: Fleet) {
     return true;
   }
 
-  /** The manual promises to protect a user's own pin once the agent has noted it. */
+  /** The manual protects a user's own pin from ipfs-cluster once the agent has noted it. */
   function isProtected({ cid, ownPinOn }: FleetFile): boolean {
     const owner = fleet.nodes.find(({ name }) => name === ownPinOn);
-    if (owner === undefined) return true;
+    if (owner === undefined || !fleet.hasPeers) return true;
     try {
       return readFileSync(join(owner.data, 'daemons/kubo-pins.json'), 'utf8').includes(cid);
     } catch {

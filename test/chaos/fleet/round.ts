@@ -20,12 +20,12 @@ import { pinAndUnpinQuietly } from './quiet.ts';
 import { createRequests } from './requests.ts';
 import { backUp, restore } from './restore.ts';
 import type { Engine } from './rules.ts';
-import { pinsetOf } from './stores.ts';
+import { catalogOf, pinsetOf } from './stores.ts';
 
 const enginesInTurn: readonly Engine[] = ['ipfs-cluster', 'kubo', 'ipfs-cluster', 'embedded'];
 /** The second fault cuts the power of all machines, and so does every fifth from there. */
 const [powerCutAt, powerCutEvery] = [1, 5];
-/** The faults begin when every service lists so many pins. */
+/** The faults begin when every master and worker lists so many pins. */
 const warmPins = 8;
 const deadlineMs = 120_000;
 
@@ -48,12 +48,13 @@ async function untilDaemonsRun(): Promise<void> {
 }
 
 async function untilWarm(): Promise<void> {
+  const listOf = fleet.hasPeers ? pinsetOf : catalogOf;
   const seen = () =>
     Promise.all(
-      fleet.services.map(async (node) => (await pinsetOf(fleet, node).catch(() => null))?.size),
+      fleet.services.map(async (node) => (await listOf(fleet, node).catch(() => null))?.size),
     );
   const isWarm = async () => (await seen()).every((size = 0) => size >= warmPins) || null;
-  await until('the services list the first pins', isWarm, { deadlineMs, everyMs: 500, seen });
+  await until('the first pins are listed', isWarm, { deadlineMs, everyMs: 500, seen });
 }
 
 /** A shuffled list, so that a round repeats no fault before it has had the others. */
@@ -63,7 +64,9 @@ function* schedule(): Generator<FleetFault> {
       fleetFaults.find((fault) => fault.name === name),
       name,
     );
-  const others = fleetFaults.map(({ name }) => name).filter((name) => name !== powerCutOfAll);
+  const others = fleetFaults
+    .filter(({ name, needsPeers }) => name !== powerCutOfAll && (fleet.hasPeers || !needsPeers))
+    .map(({ name }) => name);
   const waiting: string[] = [];
   for (let i = 0; ; i++) {
     if (waiting.length === 0) waiting.push(...prng.shuffle(round.directed?.faults ?? others));

@@ -43,7 +43,7 @@ test.each<[string, Step[], Fate]>([
 });
 
 test('with a mirror, requests to ipfs-cluster change no fate', () => {
-  expect(fateOf([add, clusterUnpin], 'kubo')).toBe('kept');
+  expect(fateOf([add, clusterUnpin], 'embedded')).toBe('kept');
   expect(fateOf([clusterPin], 'embedded')).toBe('absent');
 });
 
@@ -110,6 +110,10 @@ test.each<[string, Partial<FileHistory>, Holders]>([
 
 test("a mirror leaves the entries of ipfs-cluster's users, and must remove its own", () => {
   const entry = { pinset: all, ...inKuboOf('a') };
-  expect(kindsOf({ steps: [add, clusterPin, remove] }, entry, 'kubo')).toEqual([]);
-  expect(kindsOf(removed, entry, 'kubo')).toEqual(['still listed']);
+  expect(kindsOf({ steps: [add, clusterPin, remove] }, entry, 'embedded')).toEqual([]);
+  expect(kindsOf(removed, entry, 'embedded')).toEqual(['still listed']);
+});
+
+test('the engine kubo needs no pinset', () => {
+  expect(kindsOf(kept, { ...pinned, pinset: [] }, 'kubo')).toEqual([]);
 });

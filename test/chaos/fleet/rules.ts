@@ -6,6 +6,9 @@
 export const engines = ['ipfs-cluster', 'kubo', 'embedded'] as const;
 export type Engine = (typeof engines)[number];
 
+/** An agent on the engine kubo refuses to run beside ipfs-cluster, which would remove its pins. */
+export const hasPeers = (engine: Engine): boolean => engine !== 'kubo';
+
 /** Each acknowledged file has at least this many whole copies on masters and workers. */
 export const copiesMin = 2;
 
@@ -104,8 +107,9 @@ function* agreementFindings(cid: string, machines: readonly MachineReading[]) {
   }
 }
 
-function* pinnedFindings({ cid }: FileHistory, machines: readonly MachineReading[]) {
-  if (having(machines, 'pinset', cid).length === 0) yield `not shared: no pinset has ${cid}`;
+function* pinnedFindings(cid: string, machines: readonly MachineReading[], engine: Engine) {
+  if (hasPeers(engine) && having(machines, 'pinset', cid).length === 0)
+    yield `not shared: no pinset has ${cid}`;
   const counted = machines.filter(({ isFollower }) => !isFollower);
   const holders = having(counted, 'inStore', cid);
   if (holders.length < copiesMin) yield `short: ${cid} is whole only on [${holders}]`;
@@ -135,7 +139,7 @@ function* fileFindings(file: FileHistory, machines: readonly MachineReading[], e
   yield* ownPinFindings(file, machines);
   if (isPinned) {
     if (fate === 'removed' || fate === 'absent') yield `came back: ${cid} is in the catalog`;
-    else yield* pinnedFindings(file, machines);
+    else yield* pinnedFindings(cid, machines, engine);
     return;
   }
   if (fate === 'kept') {

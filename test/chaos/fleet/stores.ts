@@ -48,7 +48,7 @@ export async function readMachine(
     return new Set(files.filter(({ blocks }) => blocks.every(store.has)).map(({ cid }) => cid));
   };
   const catalog = await catalogOf(fleet, node);
-  const pinset = await pinsetOf(fleet, node);
+  const pinset = fleet.hasPeers ? await pinsetOf(fleet, node) : new Set<string>();
   await kubo('repo/gc?silent=true');
   const { Keys } = JSON.parse(await kubo('pin/ls?type=recursive'));
   const inKubo = wholeIn('kubo');
