@@ -16,8 +16,8 @@ import { type Engine, hasPeers } from './rules.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const apiPorts = { kubo: 5001, service: 9094, follower: 9097 };
-/** A restore wants room for the default reserve. */
-const diskMegabytes = 1024;
+/** The mirror leaves 1 GiB free. The images are sparse. */
+const diskMegabytes = 2048;
 /** Longer than any fault, so that a client waits for a frozen process. */
 const requestMsMax = 60_000;
 
