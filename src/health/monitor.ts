@@ -411,7 +411,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       directory.onChange(setMembers);
       node.networkKeys.onReport(() => {
         // The record with the new key must also say which daemons lack it.
-        own = measure();
+        own = measure(deps.daemons());
         publisher.soon();
       });
       stopMeasuring = every(measureEveryMs, tickIfDue);
