@@ -64,6 +64,7 @@ function kindsOf(
       isFollower: name === 'follower',
       catalog: part(holders.catalog),
       pinset: part(holders.pinset),
+      allocated: part(holders.allocated),
       kuboPins: part(holders.kuboPins),
       inKubo: part(holders.inKubo),
       inStore: part(holders.inStore),
@@ -82,6 +83,7 @@ test.each<[string, Partial<FileHistory>, Holders]>([
   ['a kept file', kept, pinned],
   ['a removed file', removed, {}],
   ['a followed unpin', unpinned, {}],
+  ["a follower's old entry for other peers", removed, { pinset: ['follower'], allocated: all }],
   ['an undone unpin', unpinned, pinned],
   ['a pin that ipfs-cluster forgot', { steps: [clusterPin] }, inKuboOf('a')],
   ["a user's own pin of a removed file", own, inKuboOf('c')],
@@ -106,6 +108,10 @@ test.each<[string, Partial<FileHistory>, Holders]>([
   ['own pin gone', own, { kuboPins: ['c'] }],
 ])('a false history is found as "%s"', (kind, file, holders) => {
   expect(kindsOf(file, holders)).toEqual([kind]);
+});
+
+test('a follower must give up an old entry for itself', () => {
+  expect(kindsOf(removed, { pinset: ['follower'] })).toEqual(['diverged', 'still listed']);
 });
 
 test("a mirror leaves the entries of ipfs-cluster's users, and must remove its own", () => {

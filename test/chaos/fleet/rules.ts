@@ -43,6 +43,8 @@ export interface MachineReading {
   readonly isFollower: boolean;
   readonly catalog: ReadonlySet<string>;
   readonly pinset: ReadonlySet<string>;
+  /** The entries of the pinset that are allocated to named peers, and so never to a follower. */
+  readonly allocated?: ReadonlySet<string>;
   readonly kuboPins: ReadonlySet<string>;
   /** The files that are whole in kubo after its garbage collection. */
   readonly inKubo: ReadonlySet<string>;
@@ -94,7 +96,7 @@ export function fateOf(steps: readonly Step[], engine: Engine): Fate {
 const wasOffered = (steps: readonly Step[]): boolean =>
   sinceRestore(steps).some((step) => step.type === 'pin' && step.through === 'ipfs-cluster');
 
-type Part = Exclude<keyof MachineReading, 'name' | 'isFollower'>;
+type Part = Exclude<keyof MachineReading, 'name' | 'isFollower' | 'allocated'>;
 
 const having = (machines: readonly MachineReading[], part: Part, cid: string): string[] =>
   machines.filter((machine) => machine[part].has(cid)).map(({ name }) => name);
@@ -155,9 +157,19 @@ function* fileFindings(file: FileHistory, machines: readonly MachineReading[], e
   else if (fate === 'removed') yield* leftInKuboFindings(file, machines);
 }
 
+/** A follower holds nothing for an entry of other peers that the services have lost since. */
+function withoutIdleEntries(machine: MachineReading, all: readonly MachineReading[]) {
+  const isLost = (cid: string) => all.every((one) => one.isFollower || !one.pinset.has(cid));
+  const isIdle = (cid: string) => machine.isFollower && machine.allocated?.has(cid) && isLost(cid);
+  return { ...machine, pinset: new Set([...machine.pinset].filter((cid) => !isIdle(cid))) };
+}
+
 /** Every broken promise. Each text begins with its kind and a colon. */
-export const findingsOf = (
+export function findingsOf(
   files: readonly FileHistory[],
-  machines: readonly MachineReading[],
+  readings: readonly MachineReading[],
   engine: Engine,
-): string[] => files.flatMap((file) => [...fileFindings(file, machines, engine)]);
+): string[] {
+  const machines = readings.map((machine) => withoutIdleEntries(machine, readings));
+  return files.flatMap((file) => [...fileFindings(file, machines, engine)]);
+}

@@ -30,10 +30,20 @@ export async function catalogOf(fleet: Fleet, node: ChaosNode): Promise<Set<stri
   }
 }
 
-export async function pinsetOf(fleet: Fleet, node: ChaosNode): Promise<Set<string>> {
+interface Entry {
+  readonly cid: string;
+  readonly allocations: readonly string[] | null;
+}
+
+const cidsOf = (entries: readonly Entry[]): Set<string> => new Set(entries.map(({ cid }) => cid));
+
+export const pinsetOf = async (fleet: Fleet, node: ChaosNode): Promise<Set<string>> =>
+  cidsOf(await entriesOf(fleet, node));
+
+async function entriesOf(fleet: Fleet, node: ChaosNode): Promise<Entry[]> {
   const text = await textOf(`the peer of ${node.name}`, fleet.peer(node, 'GET', '/allocations'));
   const lines = text.split('\n').filter((line) => line !== '');
-  return new Set(lines.map((line): string => JSON.parse(line).cid));
+  return lines.map((line): Entry => JSON.parse(line));
 }
 
 /** Throws if a process does not answer. */
@@ -48,7 +58,7 @@ export async function readMachine(
     return new Set(files.filter(({ blocks }) => blocks.every(store.has)).map(({ cid }) => cid));
   };
   const catalog = await catalogOf(fleet, node);
-  const pinset = fleet.hasPeers ? await pinsetOf(fleet, node) : new Set<string>();
+  const entries = fleet.hasPeers ? await entriesOf(fleet, node) : [];
   await kubo('repo/gc?silent=true');
   const { Keys } = JSON.parse(await kubo('pin/ls?type=recursive'));
   const inKubo = wholeIn('kubo');
@@ -56,7 +66,8 @@ export async function readMachine(
     name: node.name,
     isFollower: isFollower(node),
     catalog,
-    pinset,
+    pinset: cidsOf(entries),
+    allocated: cidsOf(entries.filter(({ allocations }) => allocations?.length)),
     kuboPins: new Set(Object.keys(Keys ?? {})),
     inKubo,
     inStore: fleet.engine === 'embedded' ? wholeIn('embedded') : inKubo,
