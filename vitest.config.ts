@@ -79,6 +79,8 @@ const waitingAgents = [
   'e2e/dropped-packets',
   'e2e/lotus-renewal',
   'daemons/one-pinset',
+  'daemons/shut-out',
+  'daemons/judged-by-work',
   'daemons/held-removals',
   'daemons/troubles',
 ].map((name) => join('test', `${name}.test.ts`));
