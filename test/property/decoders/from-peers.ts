@@ -64,6 +64,7 @@ import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../.
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
 import { relayAnswerSchema, relaySchema } from '../../../src/wire/relay-message.ts';
+import { removalAnswerSchema, removalSchema } from '../../../src/wire/removal-message.ts';
 import * as searchMessages from '../../../src/wire/search-message.ts';
 import { upkeepRequestSchema } from '../../../src/wire/upkeep-message.ts';
 import type { Decoders } from './decoder.ts';
@@ -78,6 +79,8 @@ const schemas = Object.entries<unknown>({
   ...federationMessages,
   ...operationMessages,
   ...searchMessages,
+  removalSchema,
+  removalAnswerSchema,
   upkeepRequestSchema,
   leftoversSchema,
   daemonRequestSchema,
