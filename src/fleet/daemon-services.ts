@@ -40,6 +40,7 @@ import { createFederation, type FederationNode } from './federation/federation.t
 import { createFollowerCopies, type FollowerCopy } from './federation/follower-copies.ts';
 import { createKuboPeering } from './federation/kubo-peering.ts';
 import { createMirror } from './federation/mirror.ts';
+import { createPeerRetries } from './federation/peer-retries.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
 import { createOlderLock } from './legacy/older-lock.ts';
@@ -153,6 +154,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     daemons: () => daemons,
     record: federation.record,
   });
+  const retries = createPeerRetries({ ...common, nowMs, daemons: () => daemons });
   const foreignPeers = createForeignPeers(askPeerId);
   const daemons = createDaemons({
     config,
@@ -243,6 +245,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       serveOlderTurns(present(node(), 'the node'), turns);
       federation.start();
       guard.start();
+      retries.start();
       peering.start();
       mirror.start();
       followers.start();
@@ -258,6 +261,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       await Promise.all([
         mirror.stop(),
         guard.stop(),
+        retries.stop(),
         peering.stop(),
         followers.stop(),
         handOver.stop(),

@@ -73,6 +73,10 @@ function failedProblems(states: States, counts: Counts): Problem[] {
   });
 }
 
+/** Whether these pins failed for another reason than content that nobody has. */
+export const isBrokenOff = ({ code, text }: Problem): boolean =>
+  code === 'pins-failed' && [lost, 'unpin_error'].some((state) => text.includes(`state ${state}`));
+
 function stalledProblems(stalled: readonly string[], counts: Counts): Problem[] {
   if (stalled.length === 0) return [];
   const queued = counts.find(([state]) => state === 'pin_queued')?.[1] ?? 0;
