@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { openUserPinFile } from '../../src/fleet/federation/user-pin-file.ts';
 import { userOf } from './engine-cluster.ts';
 import { startKubo, startService } from './foreign-daemons.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
@@ -85,6 +86,27 @@ test("a user's kubo pin survives an unpin that the service forgets", async () =>
   });
   await poll(restores).toBe(2);
   await expectRestored();
+});
+
+test("a user's kubo pin survives a pin and an unpin that the agent does not see", async () => {
+  const user = userOf(fleet.cluster);
+  const cid = await user.ipfs(node, 'add', '-Q', '--cid-version=1', user.file(4, 1000));
+  await poll(async () => openUserPinFile(fleet.cluster.node(node).data).users.has(cid)).toBe(true);
+  const [url, kubo] = await Promise.all(
+    [service, 'ipfs'].map(async (type) => (await fleet.cluster.daemon(node, type))?.url),
+  );
+  const isPinned = async (): Promise<boolean> =>
+    (await fetch(`${kubo}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' })).ok;
+  await fleet.cluster.signal(node, 'SIGSTOP');
+  try {
+    for (const method of ['POST', 'DELETE'])
+      expect((await fetch(`${url}/pins/${cid}`, { method })).status).toBe(200);
+    await poll(isPinned).toBe(false);
+  } finally {
+    await fleet.cluster.signal(node, 'SIGCONT');
+  }
+  await poll(isPinned).toBe(true);
+  await expectAllFiles();
 });
 
 test('a removed pin stays removed when the service forgets the unpin', async () => {

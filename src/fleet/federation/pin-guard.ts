@@ -6,6 +6,7 @@
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
+import { kuboChangesIn } from '../../daemons/cluster/kubo-changes.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
@@ -170,8 +171,15 @@ export function createPinGuard(deps: PinGuardDeps) {
       if (peerClient === null) throw new AgentError('unavailable', 'ipfs-cluster is not running');
       return ask((signal) => ownState(peerClient, cid, signal));
     };
+    const kind = deps.record()?.peers.find((one) => one.node === node.self)?.kind;
+    let changes: ReturnType<typeof kuboChangesIn> | undefined;
+    const lastChangeOf: PinSources['lastChangeOf'] = async (cid) => {
+      changes ??= kuboChangesIn(kind === undefined ? null : deps.daemons().one(kind).output);
+      return (await changes).get(cid) ?? null;
+    };
     try {
       await work(pins, {
+        lastChangeOf,
         kubo: kuboOf(kuboClient),
         stateOf,
         catalog: catalogOf(node, deps),

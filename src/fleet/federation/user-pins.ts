@@ -6,6 +6,7 @@
 
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
+import type { KuboChange } from '../../daemons/cluster/kubo-changes.ts';
 import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
 import { createLeftPins, type LeftPinSources } from './left-pins.ts';
 import type { PinNote, UserPinFile } from './user-pin-file.ts';
@@ -29,6 +30,8 @@ export interface PinSources {
   };
   /** The state of a CID on this node's ipfs-cluster peer. */
   stateOf(cid: string): Promise<string>;
+  /** What that peer has lately done to a CID in kubo, if that is known. */
+  lastChangeOf(cid: string): Promise<KuboChange | null>;
   readonly catalog: Pick<LeftPinSources, 'removals' | 'isRemovedHere'> & {
     all(): Promise<ReadonlySet<string>>;
     /** How long the catalog has had its pin of this CID; null if it has none. */
@@ -67,6 +70,10 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
   const restored = new Map<string, Ms>();
   /** Pins whose failed restore has been reported. */
   const reported = new Set<string>();
+  /** The peer's last unpin of each user's pin that has been undone, or is older than that pin. */
+  const pastUnpins = new LRUCache<string, string>({ max: announcedMax });
+  /** Pins that were gone at the peer's start. It may have removed them just before a crash. */
+  const doubted = new Set<string>();
   let startedMs = nowMs();
   let sampledTo = 0;
   /** Pins that are noted as ipfs-cluster's, and have not been seen yet. */
@@ -120,6 +127,17 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     if (note?.settled) file.set(cid, { ...note, settled: null });
   }
 
+  async function notePastUnpin(from: PinSources, cid: string): Promise<void> {
+    const change = await from.lastChangeOf(cid);
+    if (change?.isUnpin) pastUnpins.set(cid, change.line);
+  }
+
+  /** A pin that came and went in ipfs-cluster between two comparisons leaves no other trace. */
+  async function wasUnpinnedByPeer(from: PinSources, cid: string): Promise<boolean> {
+    const change = await from.lastChangeOf(cid);
+    return change?.isUnpin === true && change.line !== pastUnpins.get(cid);
+  }
+
   async function unsettleAll(from: PinSources): Promise<void> {
     for (const [cid, { settled }] of [...file.users]) {
       unsettle(cid);
@@ -142,6 +160,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
       const isPast = before === 'unpinned' && !isChanging;
       const tombstone = isPast ? await from.catalog.tombstone(cid) : null;
       const note = file.users.get(cid);
+      if (isPast && note === undefined) await notePastUnpin(from, cid);
       file.set(cid, { ...pin, settled: isPast && note ? note.settled : tombstone });
       if (before !== 'unpinned') await from.kubo.shield(cid);
     } else if (!file.users.has(cid) && !file.cluster.has(cid)) file.set(cid, 'cluster');
@@ -152,13 +171,17 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     if ((await from.kubo.find(cid)) !== null) return;
     const wasLive = await isLive(from, cid);
     const tombstone = await from.catalog.tombstone(cid);
-    if (!wasLive && (tombstone === null || tombstone === note.settled)) {
+    const isUnexplained = !wasLive && (tombstone === null || tombstone === note.settled);
+    // A doubted pin gets one attempt, because its user may have had its blocks collected.
+    if (isUnexplained && !doubted.delete(cid) && !(await wasUnpinnedByPeer(from, cid))) {
       if (nowMs() - startedMs < catchUpMs) return;
       await from.kubo.unshield(cid);
       file.set(cid, null);
       return;
     }
     await from.kubo.add(cid, note);
+    doubted.delete(cid);
+    await notePastUnpin(from, cid);
     onRestored(cid);
     restored.set(cid, nowMs());
   }
@@ -195,12 +218,15 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
       startedMs = nowMs();
       const mirrored = await from.catalog.all();
       await unsettleAll(from);
-      const isClusters = (cid: string): boolean =>
+      const pins = await from.kubo.list();
+      for (const cid of file.users.keys()) if (!pins.has(cid)) doubted.add(cid);
+      const isClusters = async (cid: string): Promise<boolean> =>
+        (await from.lastChangeOf(cid))?.isUnpin === false ||
         file.cluster.has(cid) ||
         isAnnounced(cid) ||
         (ranBefore && !file.exists() && mirrored.has(cid));
-      for (const [cid, pin] of await from.kubo.list()) {
-        if (isMarked(pin) || (!file.users.has(cid) && !isClusters(cid)))
+      for (const [cid, pin] of pins) {
+        if (isMarked(pin) || (!file.users.has(cid) && !(await isClusters(cid))))
           file.set(cid, { ...pin, settled: null });
         else if (!file.users.has(cid)) file.set(cid, 'cluster');
         if (file.users.has(cid) && mirrored.has(cid)) await from.kubo.shield(cid);

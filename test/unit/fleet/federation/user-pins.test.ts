@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { KuboChange } from '../../../../src/daemons/cluster/kubo-changes.ts';
 import type { KuboPin } from '../../../../src/daemons/kubo/kubo-pins.ts';
 import { openUserPinFile } from '../../../../src/fleet/federation/user-pin-file.ts';
 import { createUserPins, type PinSources } from '../../../../src/fleet/federation/user-pins.ts';
@@ -19,6 +20,8 @@ function open() {
   const kubo = new Map<string, KuboPin>();
   const shields = new Set<string>();
   const failures: string[] = [];
+  /** What the peer's output says about `x`. */
+  const logged: KuboChange[] = [];
   const now = {
     state: 'unpinned',
     live: false,
@@ -43,6 +46,7 @@ function open() {
       unshield: async (cid) => void shields.delete(cid),
     },
     stateOf: async () => now.state,
+    lastChangeOf: async () => logged.at(-1) ?? null,
     catalog: {
       all: async () => new Set(now.live ? ['x'] : []),
       ageMs: async () => (now.live ? now.ms - now.pinnedMs : null),
@@ -70,7 +74,7 @@ function open() {
     if (state !== 'pinned') kubo.delete('x');
     else if (kubo.get('x')?.direct !== false) kubo.set('x', plain);
   };
-  return { kubo, shields, failures, now, from, agent, cluster };
+  return { kubo, shields, failures, logged, now, from, agent, cluster };
 }
 
 test.each([plain, { name: 'mine', direct: false }, { name: '', direct: true }])(
@@ -352,6 +356,51 @@ test.each<[string, (forgetting: Forgetting) => unknown]>([
   await meanwhile(forgetting);
   await forgetting.pins.reconcile(forgetting.from);
   expect(forgetting.kubo.has('x')).toBe(true);
+});
+
+test.each(['logged', 'lost in a crash'])(
+  "a user's pin is restored once after an unpin that no catalog knows of, and that was %s",
+  async (how) => {
+    const { kubo, now, logged, from, agent } = open();
+    const pins = agent();
+    kubo.set('x', plain);
+    await pins.reconcile(from);
+    kubo.delete('x');
+    if (how === 'logged') logged.push({ isUnpin: true, line: 'first' });
+    else await pins.beforeStart(from, true);
+    now.ms = 600_000;
+    await pins.reconcile(from);
+    expect(kubo.has('x')).toBe(true);
+    kubo.delete('x');
+    await pins.reconcile(from);
+    expect(kubo.has('x')).toBe(false);
+  },
+);
+
+test("an unpin from before a user's pin does not bring that back", async () => {
+  const { kubo, logged, from, agent } = open();
+  const pins = agent();
+  logged.push({ isUnpin: true, line: 'first' });
+  kubo.set('x', plain);
+  await pins.reconcile(from);
+  kubo.delete('x');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(false);
+});
+
+test.each([
+  ['pinned', false],
+  ['unpinned', true],
+])('whether an unnoted pin stays that a killed peer has last %s', async (verb, isKept) => {
+  const { kubo, logged, from, agent, cluster } = open();
+  const pins = agent();
+  await pins.reconcile(from);
+  logged.push({ isUnpin: verb === 'unpinned', line: 'first' });
+  cluster('pinned');
+  await pins.beforeStart(from, true);
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(isKept);
 });
 
 test('a failed restore is reported once and tried again', async () => {
