@@ -191,9 +191,13 @@ export const isMoving = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boo
 export const isOurs = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boolean =>
   metadata?.[markName] === 'pin' || metadata?.[markName] === movingMarks.ours;
 
-/** Returns the mirror's pins that a peer failed to fetch or has lost. */
-export async function failedPins(client: DaemonClient, signal: AbortSignal): Promise<string[]> {
-  const query = { filter: `pin_error,${lost}` };
+/** Returns the mirror's pins that a peer failed to fetch. Finding `lost` ones lists all pins. */
+export async function failedPins(
+  client: DaemonClient,
+  signal: AbortSignal,
+  withLost = true,
+): Promise<string[]> {
+  const query = { filter: withLost ? `pin_error,${lost}` : 'pin_error' };
   const ask = { path: '/pins', query, bytesMax: listBytesMax, signal };
   return (await client.lines(pinSchema, ask)).filter(isOurs).map((failed) => failed.cid);
 }

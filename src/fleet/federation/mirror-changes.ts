@@ -300,8 +300,8 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     (await ask((signal) => isPinnedEverywhere(to.client, kept.cid, signal))) &&
     unpinShared(to, twin);
 
-  const failed = ({ client }: Target): Promise<string[]> =>
-    ask((signal) => failedPins(client, signal));
+  const failed = ({ client }: Target, withLost: boolean): Promise<string[]> =>
+    ask((signal) => failedPins(client, signal, withLost));
 
   /** For a pin that a peer could not fetch: imports its blocks again if kubo has lost them. */
   async function refill({ client, node }: Target, cid: CidText): Promise<void> {
@@ -335,7 +335,8 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
 }
 
 /** Peers try by themselves every 12 minutes. */
-const everyMs: Ms = 300_000;
+const everyMs: Ms = 20_000;
+const lostEveryMs: Ms = 300_000;
 
 interface Reimports {
   /** Starts a sequential pass over the failed pins in the background, if one is due. */
@@ -354,10 +355,14 @@ export function createReimports(
   deps: { readonly nowMs: () => Ms; readonly onFailure: (error: unknown) => void },
 ): Reimports {
   let dueMs = Number.NEGATIVE_INFINITY;
+  let lostDueMs = Number.NEGATIVE_INFINITY;
   let running: Promise<void> | null = null;
 
   async function pass(to: Target): Promise<void> {
-    for (const cid of await change.failed(to)) await change.refill(to, cid).catch(deps.onFailure);
+    const withLost = deps.nowMs() >= lostDueMs;
+    if (withLost) lostDueMs = deps.nowMs() + lostEveryMs;
+    for (const cid of await change.failed(to, withLost))
+      await change.refill(to, cid).catch(deps.onFailure);
   }
 
   return {

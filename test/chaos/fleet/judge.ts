@@ -9,8 +9,11 @@ import { type Fleet, isOk } from './machines.ts';
 import { findingsOf, type MachineReading } from './rules.ts';
 import { readMachine } from './stores.ts';
 
-/** The wait ends when the findings have not become fewer for so long. */
-const stalledMsMax = 100_000;
+/**
+ * The wait ends when the findings have not become fewer for so long. The judge's own collection can
+ * take a mirrored pin's blocks, and a peer needs two minutes to give that pin up.
+ */
+const stalledMsMax = 180_000;
 const everyMs = 1500;
 /** Catalogs may lag, so a loss ends the wait only if so many readings in a row show it. */
 const lossReadings = 5;
