@@ -17,9 +17,12 @@ const leases = 'test/unit/replication/holder/leases.test.ts';
 const sharedPinset = 'test/unit/fleet/federation/shared-pinset.test.ts';
 const witness = 'test/unit/fleet/federation/witness.test.ts';
 const userPins = 'test/unit/fleet/federation/user-pins.test.ts';
+const chains = 'test/unit/fleet/filecoin/comparison.test.ts';
+const s3Access = ['test/unit/s3/access.test.ts', 'test/unit/s3/http/web.integration.test.ts'];
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
+const onlySavesReads = 'It only saves reading the same removals again.';
 const onlyYields = 'It only lets other work run in between.';
 
 export const targets: readonly Target[] = [
@@ -42,8 +45,42 @@ export const targets: readonly Target[] = [
     tests: [collection, blockStore],
   },
   { file: 'src/replication/adoption/removal-rules.ts', tests: [sharedPinset, witness] },
-  { file: 'src/fleet/federation/witness.ts', tests: [witness] },
-  { file: 'src/fleet/federation/left-pins.ts', tests: [userPins] },
+  {
+    file: 'src/fleet/federation/witness.ts',
+    except: /exceptionsMax/,
+    tests: [witness, sharedPinset],
+  },
+  {
+    file: 'src/fleet/federation/left-pins.ts',
+    tests: [userPins],
+    reasons: {
+      'without if (nowMs() > startedMs + 2 * aroundStartMs) inherited.clear();':
+        'It only frees memory.',
+      'without if (inherited.size === 0) return;': onlySavesReads,
+      'without index = removal.index;': onlySavesReads,
+      'without readTo = index;': onlySavesReads,
+    },
+  },
+  {
+    file: 'src/fleet/federation/copy-proofs.ts',
+    tests: ['test/unit/fleet/federation/copy-proofs.test.ts'],
+    reasons: {
+      'without clearTimeout(timer);': 'The timer only resolves a promise that nobody awaits.',
+    },
+  },
+  {
+    file: 'src/health/rules/daemon-score.ts',
+    tests: ['test/unit/health/rules/daemon-score.test.ts'],
+  },
+  { file: 'src/fleet/filecoin/rules/chain-judge.ts', tests: [chains] },
+  { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
+  {
+    file: 'src/s3/access.ts',
+    only: /only ===|check\w+\(|public ===|includes\(action|notSigned\(\);/,
+    tests: s3Access,
+  },
+  { file: 'src/s3/http/anonymous.ts', tests: s3Access },
+  { file: 'src/s3/policy-document.ts', tests: s3Access },
   {
     file: 'src/fleet/federation/missing-pins.ts',
     tests: [sharedPinset],

@@ -38,3 +38,12 @@ test('a slow proof holds nobody up, and counts for a short while after its end',
   expect(verify).toHaveBeenCalledTimes(2);
   expect(await after(1000)).toBe(false);
 });
+
+test('a proof that has ended makes room for the next, and a quick one is not late', async () => {
+  const { pin, prove, proofs, onLate } = setUp(['a', 'b']);
+  for (const cid of ['c', 'd', 'e']) {
+    pin.cid = cid;
+    expect([proofs.isDue(cid), await prove()]).toEqual([true, true]);
+  }
+  expect(onLate).not.toHaveBeenCalled();
+});

@@ -328,3 +328,12 @@ test("an entry in the same second as the last one does not count as the pin's la
   await settle();
   expect(ours()).toEqual([first]);
 });
+
+test('a pin that is removed before it has a row leaves ipfs-cluster too', async () => {
+  const { services, add, remove, round, rowOf } = open();
+  add(cidOf(0));
+  await round();
+  remove(cidOf(0));
+  await round();
+  expect([services[0].list(), rowOf(cidOf(0))]).toEqual([[], null]);
+});

@@ -106,3 +106,13 @@ test('a large pinset is listed once, and a resting one costs no request', async 
   expect(await witnessPass(1)).toEqual({ examined: 0, unlisted: 0 });
   expect(requests).toEqual({ find: 500, each: 1 });
 });
+
+test('the rows of removed and held pins are no exceptions', async () => {
+  const { services, world, cids, remove, settle, witnessPass } = await setUp(2);
+  const [removed = '', held = ''] = cids;
+  world.refusal = 'needs-confirmation';
+  remove(removed);
+  services[0].unpin(held);
+  await settle();
+  expect(await witnessPass(1)).toEqual({ examined: 2, unlisted: 0 });
+});

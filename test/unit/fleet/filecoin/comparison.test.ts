@@ -5,6 +5,7 @@ import {
   type Chain,
   compareChains,
   markHeights,
+  mayVote,
 } from '../../../../src/fleet/filecoin/rules/comparison.ts';
 import { createLinkPlanner } from '../../../../src/fleet/filecoin/rules/links.ts';
 import { chainIncidents } from '../../../../src/monitoring/rules/chain-incidents.ts';
@@ -70,6 +71,16 @@ const dialled = ['6 behind', '7 stuck', '7 reconnect'];
 test('a stuck node is dialled, then restarted once, and stays stuck through that restart', () => {
   const told = story((epoch) => ({ ...stuck(epoch), pid: epoch > 22 ? 2 : 1 }));
   expect(told).toEqual([...dialled, '22 restart']);
+});
+
+test('a node that restarts before it is stuck gets new time to find peers', () => {
+  const told = story((epoch) => ({ ...stuck(epoch), pid: epoch > 4 ? 2 : 1 }));
+  expect(told).toEqual(['6 behind', '12 stuck', '12 reconnect', '27 restart']);
+});
+
+test('only a node that is up to date and not outvoted votes', () => {
+  const chains = [good, at(1000, still), at(1000, { state: 'forked' })];
+  expect(chains.map(mayVote)).toEqual([true, false, false]);
 });
 
 test('it is healed again after it was synced in between', () => {

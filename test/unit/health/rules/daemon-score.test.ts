@@ -48,3 +48,19 @@ test('a new phase starts anew', () => {
   const next = advanceProgress(still, { phase: 'downloading', value: 5 }, 120_000);
   expect(scoreAt(next, 120_000)).toBe(100);
 });
+
+test.each([
+  ['running', 'daemon-slow'],
+  ['crash-loop', 'daemon-crash-loop'],
+] as const)('a daemon that is %s gives the reason %s', (state, code) => {
+  const findings = [{ code: 'daemon-slow', detail: 'why' }] as const;
+  const stats = {
+    type: 'ipfs',
+    state,
+    detail: 'why',
+    required: true,
+    progress: null,
+    findings,
+  } as const;
+  expect(daemonComponent(stats, 0).reasons).toMatchObject([{ code, detail: 'why' }]);
+});
