@@ -1,7 +1,14 @@
 /** Reads what the nodes logged about themselves: when they acted, which orders they executed. */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
-import type { ActingRecord, OrderRecord } from './acting.ts';
+import {
+  type ActingRecord,
+  actingIntervals,
+  type EndRecord,
+  type OrderRecord,
+  overlaps,
+  staleOrders,
+} from './acting.ts';
 
 const acting = z.object({
   msg: z.literal('acting-changed'),
@@ -25,7 +32,7 @@ const elected = z.object({
 });
 const fatal = z.object({ level: z.literal(60), node: z.string(), msg: z.string() });
 
-export interface Logged {
+interface Logged {
   readonly acting: readonly ActingRecord[];
   readonly orders: readonly OrderRecord[];
   /** Terms in which somebody was elected. */
@@ -34,7 +41,7 @@ export interface Logged {
   readonly fatal: readonly string[];
 }
 
-export function readLogs(files: readonly string[]): Logged {
+function readLogs(files: readonly string[]): Logged {
   const found = {
     acting: [] as ActingRecord[],
     orders: [] as OrderRecord[],
@@ -61,4 +68,35 @@ export function readLogs(files: readonly string[]): Logged {
       if (broken) found.fatal.push(`${broken.node}: ${text.slice(0, 600)}`);
     }
   return found;
+}
+
+/** Terms that somebody began to act in only after `atMs`; a lease that lapsed and came back is none. */
+function laterTerms(records: readonly ActingRecord[], atMs: number): number {
+  const begun = records.filter(({ acting }) => acting);
+  const early = new Set(begun.filter((each) => each.atMs <= atMs).map(({ term }) => term));
+  return new Set(begun.map(({ term }) => term).filter((term) => !early.has(term))).size;
+}
+
+/** Checks in the nodes' logs that at most one leader acted at a time. */
+export function judgeLeaders(
+  nodes: readonly { readonly logFile: string }[],
+  ends: readonly EndRecord[],
+  settledAtMs = Infinity,
+) {
+  const logged = readLogs(nodes.map(({ logFile }) => logFile));
+  const intervals = actingIntervals(logged.acting, ends);
+  const findings = [
+    ...overlaps(intervals).map((pair) => `two acted at once: ${JSON.stringify(pair)}`),
+    ...staleOrders(logged.orders).map(
+      (order) => `an order of an old fence was executed: ${JSON.stringify(order)}`,
+    ),
+    ...logged.fatal,
+  ];
+  const counts = {
+    elections: new Set(logged.terms).size,
+    electionsLate: laterTerms(logged.acting, settledAtMs),
+    actingIntervals: intervals.length,
+    orders: logged.orders.length,
+  };
+  return { findings, counts };
 }

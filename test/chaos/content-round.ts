@@ -19,6 +19,9 @@ import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
 import { cidOfFile, filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
 import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
+import type { EndRecord } from './acting.ts';
+import { judgeLeaders } from './checker.ts';
+import { machineMs } from './cluster.ts';
 import { createFolders, type Folder } from './content-folders.ts';
 import type { Round, RoundResult } from './round.ts';
 import { sh } from './shell.ts';
@@ -87,6 +90,7 @@ const answers: Record<string, number> = {};
 let acknowledged = 0;
 /** The nodes that a fault has stopped, and will start again. */
 const stopped = new Set<Name>();
+const ends: EndRecord[] = [];
 
 const say = (text: string) => process.stderr.write(`  ${new Date().toISOString()} ${text}\n`);
 const isWhole = (name: Name, { blocks }: Stored): boolean => blocks.every(storeOf(name).has);
@@ -323,7 +327,9 @@ async function act(): Promise<void> {
 
 async function whileStopped(name: Name, meanwhile: () => Promise<void>): Promise<void> {
   stopped.add(name);
-  await cluster.signal(name, 'SIGKILL');
+  const killed = cluster.signal(name, 'SIGKILL');
+  ends.push({ node: name, atMs: machineMs() });
+  await killed;
   await meanwhile();
   cluster.start(name);
   stopped.delete(name);
@@ -430,8 +436,9 @@ for (const { name, logFile } of cluster.nodes) {
   if (/the links of block \w+ are wrong/.test(log)) findings.push(`wrong links: on ${name}`);
   writeFileSync(join(round.dir, `${name}.log`), log);
 }
-const unjudged = { elections: 0, electionsLate: 0, actingIntervals: 0, orders: 0 };
-const counts = { faults, answers, operations, acknowledged, ...unjudged };
+const leaders = judgeLeaders(cluster.nodes, ends);
+findings.push(...leaders.findings);
+const counts = { faults, answers, operations, acknowledged, ...leaders.counts };
 const result: RoundResult = { seed: round.seed, findings, nodes: names, ...counts };
 // The round has a process namespace of its own, so its agents and kubos end with it.
 process.stdout.write(`${JSON.stringify(result)}\n`);

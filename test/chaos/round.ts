@@ -9,8 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
 import { until } from '../e2e/cluster.ts';
 import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts';
-import { type ActingRecord, actingIntervals, overlaps, staleOrders } from './acting.ts';
-import { readLogs } from './checker.ts';
+import { judgeLeaders } from './checker.ts';
 import { type Clients, createClients } from './clients.ts';
 import { type ChaosNode, type Cluster, createCluster, machineMs } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
@@ -176,13 +175,6 @@ async function burn(
   }
 }
 
-/** Terms that somebody began to act in only after `atMs`; a lease that lapsed and came back is none. */
-function laterTerms(records: readonly ActingRecord[], atMs: number): number {
-  const begun = records.filter(({ acting }) => acting);
-  const early = new Set(begun.filter((each) => each.atMs <= atMs).map(({ term }) => term));
-  return new Set(begun.map(({ term }) => term).filter((term) => !early.has(term))).size;
-}
-
 interface Judged {
   readonly cluster: Cluster;
   readonly clients: Clients;
@@ -192,13 +184,8 @@ interface Judged {
 }
 
 function judge({ cluster, clients, fileCalls, findings, settledAtMs }: Judged) {
-  const logged = readLogs(cluster.nodes.map(({ logFile }) => logFile));
-  const intervals = actingIntervals(logged.acting, cluster.ends);
-  for (const pair of overlaps(intervals))
-    findings.push(`two acted at once: ${JSON.stringify(pair)}`);
-  for (const order of staleOrders(logged.orders))
-    findings.push(`an order of an old fence was executed: ${JSON.stringify(order)}`);
-  findings.push(...cluster.surprises, ...logged.fatal);
+  const leaders = judgeLeaders(cluster.nodes, cluster.ends, settledAtMs);
+  findings.push(...leaders.findings, ...cluster.surprises);
   for (const read of understated(clients.localReads(), clients.history()).slice(0, 3))
     findings.push(`staleMs was too low: ${JSON.stringify(read)}`);
   const verdicts = [judgeHistory(clients.history()), judgeFiles(fileCalls)];
@@ -207,13 +194,7 @@ function judge({ cluster, clients, fileCalls, findings, settledAtMs }: Judged) {
     if (verdict.type === 'linearizable') operations += verdict.operations;
     else findings.push(JSON.stringify(verdict));
   }
-  return {
-    operations,
-    elections: new Set(logged.terms).size,
-    electionsLate: laterTerms(logged.acting, settledAtMs),
-    actingIntervals: intervals.length,
-    orders: logged.orders.length,
-  };
+  return { operations, ...leaders.counts };
 }
 
 async function worldOf(round: Round, prng: Prng) {

@@ -9,7 +9,8 @@ import { present } from '../../../src/base/assert.ts';
 import { daemonsFolder } from '../../daemons/binaries.ts';
 import { until } from '../../e2e/ask.ts';
 import { type Ended, runCommand } from '../../e2e/command.ts';
-import { type ChaosNode, createCluster } from '../cluster.ts';
+import type { EndRecord } from '../acting.ts';
+import { type ChaosNode, createCluster, machineMs } from '../cluster.ts';
 import { contentPort, createNetwork } from '../network.ts';
 import { createDaemonLogs } from './daemon-logs.ts';
 import { type Engine, hasPeers } from './rules.ts';
@@ -95,6 +96,8 @@ export async function createFleet(dir: string, engine: Engine) {
   });
   const { nodes } = cluster;
   const logs = createDaemonLogs(dir);
+  /** A machine stands still from its power cut on, although its processes end later. */
+  const powerCuts: EndRecord[] = [];
   for (const { number } of nodes) await network.expose(number, Object.values(apiPorts));
   const urlOf = ({ number }: ChaosNode, port: number) =>
     `http://${network.address(number)}:${port}`;
@@ -122,6 +125,7 @@ export async function createFleet(dir: string, engine: Engine) {
   async function cutPower(machines: readonly ChaosNode[]): Promise<void> {
     // No process may see its disk fail, or hear that another machine has gone.
     for (const node of machines) signalAll(pidsOf(node), 'SIGSTOP');
+    for (const { name } of machines) powerCuts.push({ node: name, atMs: machineMs() });
     machines.forEach(logs.keep);
     await Promise.all(machines.map(({ disk }) => disk.abort()));
     await killAll(machines);
@@ -152,6 +156,7 @@ export async function createFleet(dir: string, engine: Engine) {
     pidsOf,
     logs,
     cutPower,
+    powerCuts,
     say,
     run,
     runOn: (node: ChaosNode, ...words: string[]): Promise<Ended> =>

@@ -9,6 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../../../src/base/assert.ts';
 import { createPrng } from '../../../src/base/prng.ts';
 import { until } from '../../e2e/ask.ts';
+import { judgeLeaders } from '../checker.ts';
 import type { ChaosNode } from '../cluster.ts';
 import type { Round, RoundResult } from '../round.ts';
 import { startClients } from './clients.ts';
@@ -143,16 +144,17 @@ fleet.nodes.forEach(fleet.logs.keep);
 const history = files.map(({ data: _data, blocks: _blocks, ...told }) => told);
 writeFileSync(join(round.dir, 'history.json'), JSON.stringify(history, null, 1));
 const steps = files.flatMap((file) => file.steps).filter((step) => 'outcome' in step);
+const leaders = judgeLeaders(fleet.nodes, [...fleet.cluster.ends, ...fleet.powerCuts]);
 const result: RoundResult & { engine: Engine } = {
   seed: round.seed,
   engine,
-  findings: [...findings, ...fleet.cluster.surprises],
+  findings: [...findings, ...leaders.findings, ...fleet.cluster.surprises],
   nodes: fleet.nodes.map(({ name }) => name),
   faults,
   operations: steps.length,
   acknowledged: steps.filter(({ outcome }) => outcome !== 'unknown').length,
   answers: requests.answers,
-  ...{ elections: 0, electionsLate: 0, actingIntervals: 0, orders: 0 },
+  ...leaders.counts,
 };
 // The round has a process namespace of its own, so its agents and daemons end with it.
 process.stdout.write(`${JSON.stringify(result)}\n`);
