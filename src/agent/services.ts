@@ -274,6 +274,7 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
     need: () => services.joined(services.replication),
     replication: services.replication.current,
     leader: () => services.joined(services.view).leader(),
+    facts: started(services.view).facts,
     suspend: services.daemons.suspend,
     events: context.events.newest,
     onLeft: () => options.onLeft?.(),
@@ -366,7 +367,7 @@ function whatIfOf({ config }: Context, services: Services): WhatIf {
   return createWhatIf({
     node: started(services.node),
     health: started(services.health),
-    votes: started(services.view).votes,
+    view: started(services.view),
     isDraining: maintenanceState.isDraining,
     replication: replication.summary,
     gaps: replication.gaps,
@@ -377,12 +378,12 @@ function whatIfOf({ config }: Context, services: Services): WhatIf {
 }
 
 function monitoringOf(context: Context, services: Services): RunningMonitoring {
-  const { readiness, votes } = started(services.view);
+  const { readiness, failureTolerance } = started(services.view);
   return startMonitoring({
     ...commonOf(context),
     node: started(services.node),
     health: started(services.health),
-    votes,
+    failureTolerance,
     isDraining: started(services.maintenance).maintenanceState.isDraining,
     replication: started(services.replication).summary,
     live: context.live,

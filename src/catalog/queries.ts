@@ -68,8 +68,8 @@ import {
 import {
   allocationsCount,
   placementsAbsent,
-  placementsAtRisk,
   placementsBound,
+  placementsOfPeer,
   placementsOutlook,
   placementsSurvey,
   placementsUnsettled,
@@ -107,7 +107,7 @@ const table = {
   'placements.outlook': placementsOutlook,
   'placements.absent': placementsAbsent,
   'placements.bound': placementsBound,
-  'placements.atRisk': placementsAtRisk,
+  'placements.ofPeer': placementsOfPeer,
   'clusterPins.changed': clusterPinsChanged,
   'clusterPins.get': clusterPinsGet,
   'clusterPins.list': clusterPinsList,

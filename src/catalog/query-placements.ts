@@ -142,29 +142,22 @@ export function neededAmong(
   return Math.max(1, Math.min(min, usable.length));
 }
 
-/** How many pins of `peer`, apart from `except`, have too few allocated copies on `vouching`. */
-export const placementsAtRisk = defineQuery(
-  z.object({
-    peer: z.string(),
-    /** The other members that can hold copies. */
-    others: z.array(taggedSchema),
-    vouching: z.array(z.string()),
-    except: z.array(z.string()),
-    isDraining: z.boolean().default(false),
-  }),
-  (db, { peer, others, vouching, except, isDraining }) => {
-    const isAtRisk = (placement: Placement): boolean =>
-      placement.peers.includes(peer) &&
-      placement.peers.filter((one) => vouching.includes(one)).length <
-        neededAmong(placement, others, isDraining);
-    let count = 0;
-    for (const placement of placementsOf(db)) if (isAtRisk(placement)) count += placement.pins;
+const keyOf = ({ peers, min, max, on }: Placement): string => JSON.stringify([peers, min, max, on]);
+
+/** The placements that name `peer`, each with the number of its pins apart from `except`. */
+export const placementsOfPeer = defineQuery(
+  z.object({ peer: z.string(), except: z.array(z.string()) }),
+  (db, { peer, except }): (Placement & { pins: number })[] => {
+    const groups = new Map<string, Placement & { pins: number }>();
+    for (const { packs: _packs, ...group } of placementsOf(db))
+      if (group.peers.includes(peer)) groups.set(keyOf(group), group);
     const one = statement(db, `SELECT ${placementColumns} FROM pins WHERE cid = ?`);
-    for (const cid of count === 0 ? [] : except) {
+    for (const cid of except) {
       const row = one.get(cid);
-      if (row !== undefined && isAtRisk(placementOf(row))) count -= 1;
+      const group = row && groups.get(keyOf(placementOf(row)));
+      if (group !== undefined) group.pins -= 1;
     }
-    return { count };
+    return [...groups.values()].filter(({ pins }) => pins > 0);
   },
 );
 

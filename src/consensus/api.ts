@@ -154,6 +154,10 @@ export type Event =
 /** Local conditions that affect whether this node can lead. */
 export interface LocalConditions {
   readonly storeWritable: boolean;
+  /** A test write to the log's disk has hung for seconds, or keeps failing. */
+  readonly diskStalled: boolean;
+  /** The peers between which and this node full-sized packets are lost. */
+  readonly narrowPeers: readonly PeerId[];
   readonly draining: boolean;
   /** No peer could dial this node, or that is not known yet; it is not made a voter. */
   readonly undialable: boolean;
@@ -218,6 +222,8 @@ export interface Status {
     readonly cannotLead: string | null;
     /** Since when the peer has been responsive, caught up and fit to lead, or null. */
     readonly steadySinceMs: Ms | null;
+    /** Since when entries have waited for the peer without its storing any, or null. */
+    readonly stuckSinceMs: Ms | null;
   }[];
 }
 

@@ -138,15 +138,18 @@ function candidateOf(core: RaftState, lead: LeaderState, peer: PeerId) {
   const progress = lead.progress.get(peer);
   if (!progress) return { alive: true, ready: false, steady: false };
   const isVoter = core.log.configuration.voters.includes(peer);
-  // A peer that answers but cannot vote (after a store failure, say) counts as silent.
-  const quietMs = nowMs - (progress.votelessSinceMs ?? progress.lastAckMs);
+  // A peer that answers but cannot vote, store entries or receive large ones counts as silent.
+  const stuckSinceMs = isVoter ? progress.stuckSinceMs : null;
+  const failing = [progress.votelessSinceMs, progress.narrowSinceMs, stuckSinceMs];
+  const quietMs = nowMs - Math.min(progress.lastAckMs, ...failing.filter((ms) => ms !== null));
   const past = lead.commits.findLast((item) => item.atMs <= nowMs - electionMsMax);
   const heard = progress.cannotLead !== 'unheard';
   const near = past !== undefined && progress.match >= past.index;
+  const isNarrow = core.local.narrowPeers.includes(peer);
   const since = progress.steadySinceMs;
   return {
     alive: quietMs < (isVoter ? voterGraceMs : Math.min(voterGraceMs, electionMsMax)),
-    ready: heard && near && progress.cannotLead !== 'not-dialable',
+    ready: heard && near && progress.cannotLead !== 'not-dialable' && !isNarrow,
     steady: since !== null && nowMs - since >= holdMs,
   };
 }

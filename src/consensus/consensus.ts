@@ -416,8 +416,16 @@ function noteActing(core: RaftState): void {
 }
 
 const progressOf = (progress: Progress): Status['progress'][number] => {
-  const { peer, match, lastAckMs, rttMs, cannotLead: reason, steadySinceMs } = progress;
-  return { peer, match, lastAckMs, rttMs, cannotLead: reason, steadySinceMs };
+  const {
+    peer,
+    match,
+    lastAckMs,
+    rttMs,
+    cannotLead: reason,
+    steadySinceMs,
+    stuckSinceMs,
+  } = progress;
+  return { peer, match, lastAckMs, rttMs, cannotLead: reason, steadySinceMs, stuckSinceMs };
 };
 
 function statusOf(core: RaftState, now: Now): Status {

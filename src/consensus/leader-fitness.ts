@@ -5,10 +5,18 @@ export const healthyFrom = 60;
 /** A leader refuses writes while this many entries wait for its catalog. */
 export const unappliedMax = 32_768;
 
+/** Whether large entries could not pass between this node and a majority. */
+function lacksWideLinks({ local, log }: RaftState): boolean {
+  if (local.narrowPeers.length === 0) return false;
+  const { voters } = log.configuration;
+  return 2 * voters.filter((voter) => local.narrowPeers.includes(voter)).length >= voters.length;
+}
+
 /** Why this node should lead only as a last resort, or null if it is fit. */
 export function unfitReason(core: RaftState): string | null {
   const { draining, trouble, health } = core.local;
   if (draining) return 'draining';
+  if (lacksWideLinks(core)) return 'packets-lost';
   if (trouble !== null && trouble !== 'flapping') return trouble;
   // As leader it would soon refuse writes. A current leader is exempt: its followers lag too.
   if (!core.lead && core.log.lastIndex - core.applied >= unappliedMax / 2) return 'behind';

@@ -22,6 +22,7 @@ import {
   noteAnswer,
   noteMatch,
   noteSteady,
+  noteStoring,
   type Progress,
   takeBack,
   toProbe,
@@ -40,6 +41,7 @@ import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts
 import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
 import { electionMsMin, pauseMsMin } from './timing.ts';
 import { driveTransfer, resignStalled } from './transfer.ts';
+import { isVoteless } from './voter-liveness.ts';
 
 /** A member that only pulls gets a heartbeat at most once in this many rounds. */
 const greetingHeartbeats = 10;
@@ -297,6 +299,14 @@ function noteCommitAt(core: RaftState, lead: LeaderState): void {
   while (lead.commits[1] && lead.commits[1].atMs <= oldMs) lead.commits.shift();
 }
 
+function noteStoringOfPeers(core: RaftState, lead: LeaderState): void {
+  const { lastIndex } = core.log;
+  for (const peer of lead.direct) {
+    const isNarrow = core.local.narrowPeers.includes(peer);
+    noteStoring(progressOf(core, lead, peer), { lastIndex, isNarrow }, core.now.monoMs);
+  }
+}
+
 /** Runs the leader's periodic work and timeouts. */
 export function tickLeader(core: RaftState): void {
   const { lead } = core;
@@ -310,6 +320,7 @@ export function tickLeader(core: RaftState): void {
     beat(core, lead, spared);
     lead.dirty = true;
     noteCommitAt(core, lead);
+    noteStoringOfPeers(core, lead);
     driveChanges(core, lead);
   }
   if (nowMs >= lead.flushAtMs) lead.dirty = true;
@@ -327,8 +338,7 @@ export function tickLeader(core: RaftState): void {
     stepDown(core, broken ?? (core.certificate.leads ? 'not-a-voter' : 'role'));
     return;
   }
-  if (stalledMs(core) >= timeout || cannotLead(core) === 'store-not-writable')
-    resignStalled(core, lead);
+  if (stalledMs(core) >= timeout || isVoteless(cannotLead(core))) resignStalled(core, lead);
   maybeResign(core, lead);
   driveTransfer(core, lead);
 }

@@ -50,6 +50,10 @@ export interface Progress {
   cannotLead: string | null;
   /** Since when the peer has reported that it cannot vote; null if it can. */
   votelessSinceMs: Ms | null;
+  /** Since when entries have waited for the peer without its storing any, or null. */
+  stuckSinceMs: Ms | null;
+  /** Since when full-sized packets between it and the leader have been lost, or null. */
+  narrowSinceMs: Ms | null;
   stalled: boolean;
   applied: LogIndex;
   /** Since when the peer has been responsive, caught up and electable, or null. */
@@ -77,6 +81,8 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
     rttMs: null,
     cannotLead: 'unheard',
     votelessSinceMs: null,
+    stuckSinceMs: null,
+    narrowSinceMs: null,
     stalled: false,
     applied: 0,
     steadySinceMs: null,
@@ -102,6 +108,16 @@ export function noteSteady(progress: Progress, commit: LogIndex, nowMs: Ms): voi
   const able = progress.cannotLead === null || progress.cannotLead === 'not-a-voter';
   if (caughtUp && able) progress.steadySinceMs ??= nowMs;
   else progress.steadySinceMs = null;
+}
+
+/** Updates the times since which the peer has stored no entry, and could receive no large one. */
+export function noteStoring(
+  progress: Progress,
+  { lastIndex, isNarrow }: { readonly lastIndex: LogIndex; readonly isNarrow: boolean },
+  nowMs: Ms,
+): void {
+  progress.stuckSinceMs = progress.match < lastIndex ? (progress.stuckSinceMs ?? nowMs) : null;
+  progress.narrowSinceMs = isNarrow ? (progress.narrowSinceMs ?? nowMs) : null;
 }
 
 type End = { readonly lastTerm: Term; readonly lastIndex: LogIndex };
@@ -134,6 +150,7 @@ export function noteMatch(progress: Progress, match: LogIndex): boolean {
     progress.inflightBytes -= progress.inflight.shift()?.bytes ?? 0;
   if (match <= progress.match) return false;
   progress.match = match;
+  progress.stuckSinceMs = null;
   progress.next = Math.max(progress.next, match + 1);
   return true;
 }

@@ -113,6 +113,8 @@ export interface RaftState {
 
 export const goodConditions: LocalConditions = {
   storeWritable: true,
+  diskStalled: false,
+  narrowPeers: [],
   draining: false,
   undialable: false,
   paused: false,
@@ -262,6 +264,8 @@ export function cannotLead(core: RaftState): Obstacle | null {
   const { certificate } = core;
   if (core.broken) return core.broken;
   if (core.log.understood < core.log.lastIndex) return 'version';
+  // Before the role, because it also keeps a witness or a standby out of the quorum.
+  if (core.local.diskStalled) return 'disk-stalled';
   const voter = isVoter(core.log.configuration, core.id);
   if (!voter && certificate.votes && core.local.undialable) return 'not-dialable';
   if (!certificate.leads) return 'role';

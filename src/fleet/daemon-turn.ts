@@ -7,6 +7,7 @@ import type { DaemonRequest } from '../wire/daemon-message.ts';
 import type { Restarts } from './restarts.ts';
 
 const pollMs: Ms = 200;
+const reason = 'an operator asked for it';
 
 export async function actInTurn(
   daemons: Pick<Daemons, 'one'>,
@@ -22,6 +23,6 @@ export async function actInTurn(
       daemon.view().state !== 'running' || restarts.isBack(daemon.type, performance.now() - doneMs);
     while (!isOver() && performance.now() < endMs) await wait(pollMs);
   }
-  await restarts.inTurn(daemon.type, { reason: 'an operator asked for it', whileDown });
+  await restarts.inTurn(daemon.type, { reason, whileDown, sparesLast: !force });
   return daemon.view();
 }

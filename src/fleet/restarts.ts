@@ -37,6 +37,8 @@ export interface RestartsDeps {
 
 export interface PlannedRestart {
   readonly reason: string;
+  /** Refuses to take down the last such daemon that serves, if the fleet has others. */
+  readonly sparesLast?: boolean;
   /** Takes the daemon down and starts it again. @default a plain restart */
   readonly whileDown?: () => Promise<void>;
   /** Called after each refusal, and throws to give up. Without it, a refusal throws `conflict`. */
@@ -110,12 +112,13 @@ export function createRestarts(deps: RestartsDeps): Restarts {
   /** Returns why the turn was refused, or null once `work` is done. Throws what that throws. */
   async function tryTurn(
     type: DaemonType,
-    reason: string,
+    { reason, sparesLast = false }: PlannedRestart,
     work: () => Promise<void>,
   ): Promise<string | null> {
     const factsNow = (): TurnFacts => ({
       holdsCopies: type === 'ipfs' && deps.kuboIsStore,
       unknownCopies: deps.unknownCopies(),
+      sparesLast,
       waitedMs: nowMs() - (waitOf(type)?.sinceMs ?? nowMs()),
     });
     const notBack = Promise.withResolvers<null>();
@@ -127,7 +130,10 @@ export function createRestarts(deps: RestartsDeps): Restarts {
       if (!isBackAfter(type, 0)) notBack.resolve(null);
       await holdUntilBack(type, reason);
     }
-    const question = { waitsFor: (code: string): boolean => waitsFor(code, factsNow()) };
+    const question = {
+      daemon: type,
+      waitsFor: (code: string): boolean => waitsFor(code, factsNow()),
+    };
     const turn = deps.olderLock.during(() => deps.operations().inTurn(question, hold));
     const refusal = await Promise.race([turn, notBack.promise]);
     await done;
@@ -137,7 +143,7 @@ export function createRestarts(deps: RestartsDeps): Restarts {
   async function inTurn(type: DaemonType, restart: PlannedRestart): Promise<void> {
     const { reason, whileWaiting, whileDown = () => restartPlainly(type, reason) } = restart;
     while (needsTurn(type)) {
-      const refusal = await tryTurn(type, reason, whileDown);
+      const refusal = await tryTurn(type, restart, whileDown);
       if (refusal === null) return;
       noteRefusal(type, refusal);
       if (whileWaiting === undefined) throw new AgentError('conflict', refusal);

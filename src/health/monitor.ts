@@ -39,7 +39,7 @@ import { meshComponent } from './rules/mesh-score.ts';
 import { createPublishSchedule, type Graded } from './rules/publish-schedule.ts';
 import { createRecordTable } from './rules/record-table.ts';
 import { type Finding, type NodeScore, nodeScore } from './rules/score.ts';
-import { createUnlinkedWatch } from './rules/voter-links.ts';
+import { createVoterWatch } from './voter-watch.ts';
 
 const measureEveryMs: Ms = 1000;
 const resourcesEveryMs: Ms = 5000;
@@ -126,8 +126,6 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let lastHealAt: string | null = null;
   let leaving = false;
   let flapsUntilMs = startedMs;
-  const longUnlinked = createUnlinkedWatch();
-  let unlinked: PeerId[] = [];
   const actsRarely = createActingWatch();
   const lags = createLagWatch();
   let ofConsensus: Finding | null = null;
@@ -164,6 +162,13 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     },
   });
 
+  const voterWatch = createVoterWatch({
+    node,
+    nowMs,
+    stateOf: (peer) => detector.view(peer)?.state,
+    onChange: () => publisher.soon(),
+  });
+
   const alive = (peer: PeerId): boolean => detector.view(peer)?.state === 'alive';
   const meshStats = () =>
     meshStatsOf({
@@ -182,6 +187,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     const components = [
       agentComponent({
         storeWritable: replica.storage.failure() === null,
+        diskTrouble: replica.diskTrouble(),
         loopLagMs: replica.loopLagMs(),
         contentUp: (!settled && !contentFailed) || deps.contentUp(),
         contentFailed,
@@ -195,7 +201,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         corrupt: replica.status().cannotLeadReason === 'corrupt',
       }),
       ...(resources === null ? [] : [machineComponent(resources)]),
-      ...(settled ? [meshComponent(meshStats())] : []),
+      ...(settled ? [meshComponent(meshStats(), voterWatch.finding())] : []),
       ...daemons.filter(({ judged }) => judged).map(({ facts }) => daemonComponent(facts, nowMs())),
     ];
     return nodeScore(components);
@@ -224,7 +230,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         version: version?.slice(0, 64) ?? null,
       })),
       ...deps.extraFields(),
-      ...(unlinked.length > 0 && { unlinked }),
+      ...voterWatch.fields(),
       leaving,
       accused: detector.accusations().map((one) => ({ ...one })),
     };
@@ -285,25 +291,6 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not healed', error));
   }
 
-  function watchVoterLinks(): void {
-    const { voters } = directory.configuration();
-    const links = voters.includes(self) ? mesh.links() : null;
-    const isLinked = (peer: PeerId): boolean =>
-      links?.some(({ peerId, connected, silent }) => peerId === peer && connected && !silent) ??
-      true;
-    const before = unlinked;
-    // A peer behind a cut is suspected now and then, until an indirect probe acquits it.
-    const isRunning = (peer: PeerId): boolean =>
-      alive(peer) || detector.view(peer)?.state === 'suspect';
-    const missing = voters.filter((peer) => isRunning(peer) && !isLinked(peer));
-    unlinked = longUnlinked(
-      missing,
-      nowMs(),
-      (peer) => links?.some(({ peerId, silent }) => peerId === peer && silent) ?? false,
-    );
-    if (unlinked.join() !== before.join()) publisher.soon();
-  }
-
   function watchConsensus(): void {
     const before = ofConsensus;
     const { state, leader } = node.leadership.view();
@@ -338,7 +325,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         reasons: own.reasons.map(({ component, code }) => `${component}: ${code}`),
       });
     healWhereNeeded();
-    watchVoterLinks();
+    voterWatch.tick();
     const due = schedule.due(graded(), watched.length, nowMs());
     if (due !== null) publisher.soon(due === 'news');
   }
@@ -407,6 +394,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         },
       });
       prober.start();
+      voterWatch.start();
       setMembers();
       directory.onChange(setMembers);
       node.networkKeys.onReport(() => {
@@ -420,6 +408,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     stop: async () => {
       stopMeasuring?.();
       prober.stop();
+      voterWatch.stop();
       leaving = true;
       await publisher.end();
     },

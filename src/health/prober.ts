@@ -141,7 +141,8 @@ export function createProber(deps: ProberDeps): Prober {
     soon: () => soon(gatherMs),
     start: () => {
       running = true;
-      node.peers.serve(probeRequest, 'member', () => new Uint8Array(0));
+      // The echo lets a full-sized probe check both directions (narrow-links.ts).
+      node.peers.serve(probeRequest, 'member', (_, body) => body);
       node.peers.serve(reachRequest, 'member', (_, body) => help(body));
       wake();
     },

@@ -32,6 +32,9 @@ export interface MeshLink {
   readonly silent?: boolean;
 }
 
+/** `narrow`: small packets pass, and large ones are lost. `unknown`: the peer can't be dialled. */
+export type PathState = 'open' | 'narrow' | 'unknown';
+
 /** What a repair of the mesh did. */
 export interface MeshHealing {
   /** Peers dialled at once. */
@@ -107,6 +110,10 @@ export interface Mesh {
   dial(address: string, options: { timeoutMs: Ms }): Promise<PeerId>;
   /** Whether the peer can be dialled at its known addresses, by a connection of its own. */
   reaches(peer: PeerId, options: { timeoutMs: Ms }): Promise<boolean>;
+  /** Sends a large frame on a connection of its own, and waits some seconds for the answer. */
+  checkPath(peer: PeerId): Promise<PathState>;
+  /** Ends the connections to the peer. A wanted link is dialled again at once. */
+  reconnect(peer: PeerId): void;
   /**
    * Queues a consensus frame; false when there is no connection or its queue is full (it is
    * then dropped).

@@ -4,6 +4,7 @@
  * error names.
  */
 import { connect } from 'node:net';
+import type { Connection } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -35,23 +36,28 @@ export async function dialPeer(
   await host.dial(targets.length > 0 ? targets : peerIdFromString(peer));
 }
 
-/** Whether a connection of its own comes about; it is closed again. */
-export async function reachesPeer(
+interface FreshDial {
+  readonly addresses: readonly string[];
+  readonly timeoutMs: Ms;
+}
+
+/** A new connection beside those that exist; null if the peer can't be dialled from here. */
+export async function dialAnew(
   host: Host,
   peer: PeerId,
-  how: { readonly addresses: readonly string[]; readonly timeoutMs: Ms },
-): Promise<boolean> {
+  how: FreshDial,
+): Promise<Connection | null> {
   const targets = awayFrom(host, how.addresses).flatMap((address) => dialTargets(address, peer));
-  if (targets.length === 0) return false;
-  try {
-    const signal = AbortSignal.timeout(how.timeoutMs);
-    const connection = await host.dial(targets, { force: true, signal });
-    await connection.close();
-    return true;
-  } catch {
-    // Whatever the cause, it cannot be dialled from here.
-    return false;
-  }
+  if (targets.length === 0) return null;
+  const signal = AbortSignal.timeout(how.timeoutMs);
+  return host.dial(targets, { force: true, signal }).catch(() => null);
+}
+
+/** Whether a connection of its own comes about; it is closed again. */
+export async function reachesPeer(host: Host, peer: PeerId, how: FreshDial): Promise<boolean> {
+  const connection = await dialAnew(host, peer, how);
+  await connection?.close().catch((error: Error) => connection.abort(error));
+  return connection !== null;
 }
 
 /**

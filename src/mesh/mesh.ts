@@ -14,7 +14,7 @@ import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
 import { probeRequest } from '../wire/node-message.ts';
 import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
-import { awayFrom, dialAddress, dialPeer, probePorts, reachesPeer } from './dialer.ts';
+import { awayFrom, dialAddress, dialAnew, dialPeer, probePorts, reachesPeer } from './dialer.ts';
 import { createGossiper } from './gossip.ts';
 import { createHost, type Host } from './host.ts';
 import { loadIdentity, nextIncarnation } from './identity.ts';
@@ -24,6 +24,7 @@ import { countStreams, createLinks, type Links, listLinks } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
 import { pacerOf } from './pacer.ts';
+import { checkPath } from './path-check.ts';
 import { createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createSilenceWatch } from './pnet/silence-watch.ts';
 import { bytesProtocol } from './protocols.ts';
@@ -331,6 +332,13 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     dial: (address, { timeoutMs }) => dialAddress(host, address, timeoutMs),
     reaches: (peer, { timeoutMs }) =>
       reachesPeer(host, peer, { addresses: peers.get(peer)?.addresses ?? [], timeoutMs }),
+    checkPath: (peer) => {
+      const how = { addresses: peers.get(peer)?.addresses ?? [], timeoutMs: visitMsMax };
+      return checkPath(() => dialAnew(host, peer, how));
+    },
+    reconnect(peer) {
+      for (const connection of links.open(peer)) connection.abort(new Error('it is blocked'));
+    },
     send(to, frame, lane = 'urgent') {
       const sent = lines.get(to)?.send(frame, lane) ?? false;
       if (sent) counts.frames_sent_total += 1;
@@ -344,7 +352,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       if (linkedOnly !== true && isRemote(to)) await onDemand.to(to, timeoutMs);
       const leftMs = Math.max(1, timeoutMs - (monoMs() - begunMs));
       const answer = await linesTo(to).asker.request(name, body, leftMs);
-      if (name === probeRequest) upkeep.answered(to, monoMs() - begunMs);
+      if (name === probeRequest && body.length === 0) upkeep.answered(to, monoMs() - begunMs);
       return answer;
     },
     async sendStream(to, name, header, source) {

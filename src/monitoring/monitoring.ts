@@ -10,9 +10,7 @@ import { AgentError } from '../base/error.ts';
 import { currentRecordOf, wantsRecord } from '../catalog/names.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { failureTolerance } from '../health/failure-tolerance.ts';
 import { recordLastsMs } from '../health/rules/publish-schedule.ts';
-import { cutsAmong } from '../health/rules/voter-links.ts';
 import type { LiveConfig } from '../node/config/cluster-settings.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
@@ -48,7 +46,7 @@ export interface MonitoringDeps {
   /** Why this node has no working leader; null if it has one. */
   readonly leaderless: () => string | null;
   /** Whether a voter takes part in decisions. */
-  readonly votes: (peer: PeerId) => boolean;
+  readonly failureTolerance: () => number;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly replication: () => ReplicationSummary | null;
   readonly daemons: () => readonly DaemonView[];
@@ -72,7 +70,6 @@ function recordOf({ health, node }: MonitoringDeps, peer: PeerId): HealthGossip 
 
 function factsOf(deps: MonitoringDeps): Facts {
   const configuration = deps.node.directory.configuration();
-  const cuts = cutsAmong(configuration.voters, deps.health.of);
   const summary = deps.replication();
   const { checking = null, unknown = [], arriving = 0 } = summary ?? {};
   // Otherwise a stream of adds would look like one lasting lack of copies.
@@ -82,7 +79,7 @@ function factsOf(deps: MonitoringDeps): Facts {
     wallMs: deps.clock.wallMs(),
     leaderless: deps.leaderless(),
     voters: configuration.voters.length,
-    failureTolerance: failureTolerance(configuration, deps.votes, cuts),
+    failureTolerance: deps.failureTolerance(),
     // A new leader's count is too low until it has checked every pin.
     underReplicated: underReplicated === 0 && checking ? null : underReplicated,
     overdue: unknown.filter(({ overdue }) => overdue),

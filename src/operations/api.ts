@@ -3,6 +3,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 import type { Answer } from '../wire/answers/answer.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { Updates } from './update/api.ts';
 
 export type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
@@ -34,6 +35,8 @@ export interface NetworkKeyOperations {
 }
 
 export interface TurnQuestion {
+  /** The daemon that will be down. Members up to release 0.6 don't name it. */
+  readonly daemon?: DaemonType;
   /** Whether this reason of `safe-to-stop` refuses the turn. */
   readonly waitsFor: (code: string) => boolean;
   /** On the leader: the member that does the work, if that can't hold a reservation itself. */
@@ -55,8 +58,11 @@ export interface Operations {
   pause(by: By, forMs: Ms | null): Promise<PauseState>;
   resume(): Promise<void>;
   paused(): Promise<PauseState | null>;
-  /** With `reserveMs`, also takes the stop reservation for that long if stopping is safe. */
-  safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
+  /**
+   * With `reserveMs`, also takes the stop reservation for that long if stopping is safe. `part` is
+   * `agent` if the daemons keep running.
+   */
+  safeToStop(reserveMs: Ms | null, part?: 'machine' | 'agent'): Promise<SafeToStop>;
   /**
    * Does work that stops no agent under the stop reservation, however long it takes. Returns why
    * the reservation was refused, or null once the work is done.

@@ -6,7 +6,6 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { cutsAmong } from '../health/rules/voter-links.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
@@ -23,7 +22,7 @@ const proposeTimeoutMs: Ms = 10_000;
 export interface MaintenanceDeps
   extends Pick<
     OperationsDeps,
-    'node' | 'config' | 'clock' | 'leader' | 'event' | 'events' | 'onFailure'
+    'node' | 'clock' | 'leader' | 'facts' | 'event' | 'events' | 'onFailure'
   > {
   readonly folder: DataFolder;
   /** null while content is not there yet. */
@@ -111,9 +110,6 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     adding,
     replication: deps.need,
     isAlive,
-    cuts: () => cutsAmong(node.directory.configuration().voters, deps.health.of),
-    isBehind: (peer) =>
-      deps.health.of(peer).record?.reasons.some(({ code }) => code === 'log-behind') === true,
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };
   const networkKeys = createNetworkKeys({

@@ -9,12 +9,12 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Pause } from '../catalog/query-operations.ts';
 import { whyGone } from '../consensus/departures.ts';
-import type { Cut } from '../health/rules/voter-links.ts';
-import type { Config } from '../node/config/config.ts';
 import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
+import type { Facts, Part } from '../prediction/facts.ts';
+import { objectionsOfDaemons } from '../prediction/objections.ts';
 import type { Replication } from '../replication/api.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
@@ -27,6 +27,7 @@ import {
   createSafety,
   prolongingTurn,
   reasonsAgainstLeaving,
+  type Verdict,
   verdictOn,
   verdictOnLeaving,
   verdictOnTurn,
@@ -49,15 +50,13 @@ type MaintenanceCommand = Extract<Command, { type: `${'drain' | 'pause'}.${strin
 
 export interface OperationsDeps {
   readonly node: Node;
-  readonly config: Config;
   readonly clock: Clock;
   readonly maintenanceState: MaintenanceState;
   readonly replication: () => Replication;
   readonly leader: () => LeaderAnswer;
   /** As far as this node knows: it has neither failed nor stopped. */
   readonly isAlive: (peer: PeerId) => boolean;
-  readonly cuts: () => readonly Cut[];
-  readonly isBehind: (peer: PeerId) => boolean;
+  readonly facts: () => Facts;
   readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
@@ -129,9 +128,7 @@ export function createOperations(
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
     sealStop: (peer, afterIndex) => sealStop(node, peer, afterIndex),
     appliedIndex: () => node.stores.catalog.appliedIndex(),
-    cuts: deps.cuts,
-    isBehind: deps.isBehind,
-    leaseMs: deps.config.timing.leaseMs,
+    facts: deps.facts,
     nowMs: () => clock.now().monoMs,
     holding: (peer, waitMs) => deps.replication().holding(peer, waitMs),
   });
@@ -165,6 +162,7 @@ export function createOperations(
     const { acting, leads, reasons, pinsAtRisk, pinsBound, allocated, isSealed = true } = answer;
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
     const isRehashing = reasons.some(({ code }) => code === 'rehashing');
+    const ofDaemons = objectionsOfDaemons(deps.facts(), { peer, part: 'machine' });
     return {
       name: known,
       peerId: peer,
@@ -175,6 +173,7 @@ export function createOperations(
       ...(answer.soleStates && { soleStates: answer.soleStates }),
       allocated: acting ? allocated : null,
       drained: drain !== null && isSealed && reported && !leads && pinsAtRisk === 0 && !isRehashing,
+      reasons: [...reasons.map(({ code, detail }) => ({ code, detail })), ...ofDaemons],
       owner: drain?.owner ?? null,
       reason: drain?.reason ?? null,
       since: drain === null ? null : timeText(drain.sinceMs),
@@ -228,9 +227,12 @@ export function createOperations(
     return value.count;
   }
 
-  async function safeToStop(reserveMs: Ms | null): Promise<SafeToStop> {
+  async function safeToStop(reserveMs: Ms | null, part: Part = 'machine'): Promise<SafeToStop> {
     const adding = await deps.adding();
-    const own = adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : [];
+    const own = [
+      ...(adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : []),
+      ...objectionsOfDaemons(deps.facts(), { peer: self, part }),
+    ];
     const { votes } = node.certificate();
     // No quorum depends on a leecher, and no pin unless it held copies in an earlier role. So it
     // may stop alongside others, and without a leader.
@@ -247,7 +249,7 @@ export function createOperations(
   }
 
   function inTurn(question: TurnQuestion, work: () => Promise<void>): Promise<string | null> {
-    const { waitsFor, onBehalfOf = null } = question;
+    const { daemon, waitsFor, onBehalfOf = null } = question;
     async function hold(): Promise<void> {
       guest = onBehalfOf;
       try {
@@ -256,8 +258,13 @@ export function createOperations(
         guest = null;
       }
     }
-    const asked = { peer: onBehalfOf ?? self, waitsFor };
-    return ownReservation.during(() => verdictOnTurn(safety, asked, turnMs), hold);
+    const peer = onBehalfOf ?? self;
+    async function ask(): Promise<Verdict> {
+      const ofDaemons = daemon ? objectionsOfDaemons(deps.facts(), { peer, part: daemon }) : [];
+      const reasons = ofDaemons.filter(({ code }) => waitsFor(code));
+      return reasons.length > 0 ? { reasons } : verdictOnTurn(safety, { peer, waitsFor }, turnMs);
+    }
+    return ownReservation.during(ask, hold);
   }
 
   return {

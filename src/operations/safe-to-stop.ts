@@ -10,12 +10,12 @@ import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
-import { type QuorumWithout, quorumWithout } from '../consensus/voter-liveness.ts';
-import { possibleLeaders } from '../health/failure-tolerance.ts';
-import type { Cut } from '../health/rules/voter-links.ts';
+import { isMember } from '../consensus/quorum.ts';
 import type { Node } from '../node/node.ts';
+import type { Facts } from '../prediction/facts.ts';
+import { boundText, objectionsToStop } from '../prediction/objections.ts';
+import { atRiskWithout, pinsOf } from '../prediction/outcome.ts';
 import type { StopImpact } from '../replication/leader/api.ts';
-import { atRisk, boundText, type SafetyReason, whyUnsafe } from '../replication/plan/safety.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
@@ -40,12 +40,9 @@ const proposeTimeoutMs: Ms = 5000;
 
 export interface SafetyDeps {
   readonly node: Pick<Node, 'self' | 'directory' | 'leadership' | 'mesh' | 'replica' | 'peers'>;
-  readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId, waitMs: Ms) => Promise<StopImpact>;
-  readonly cuts: () => readonly Cut[];
-  /** Whether the member reports an old log. A few large entries can be minutes on a thin link. */
-  readonly isBehind: (peer: PeerId) => boolean;
+  readonly facts: () => Facts;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
   /** The member for which this node holds its reservation, or null. */
@@ -92,7 +89,7 @@ export interface Safety {
 }
 
 export function createSafety(deps: SafetyDeps): Safety {
-  const { node, leaseMs, nowMs, holding } = deps;
+  const { node, nowMs, holding } = deps;
   const { directory, leadership, mesh, replica, self } = node;
   const reservationClock = createReservationClock(nowMs, reservationGraceMs);
   const exclusive = createMutex();
@@ -109,30 +106,21 @@ export function createSafety(deps: SafetyDeps): Safety {
     return { code: 'reserved', detail };
   }
 
-  /** A reason if enough voters would be left, but none that may lead has links to a majority. */
-  function whyUnlinked({ peer, voters, sound }: QuorumWithout): SafetyReason[] {
-    const cuts = deps.cuts();
-    if (cuts.length === 0 || !voters.includes(peer)) return [];
-    const stays = (voter: PeerId): boolean => voter !== peer && sound.has(voter);
-    if (possibleLeaders(directory.configuration(), stays, cuts).length > 0) return [];
-    const pairs = cuts.map((cut) => cut.map((voter) => directory.nameOf(voter)).join(' and '));
-    const detail = `no leader would reach a majority: there is no link between ${pairs.join(', ')}`;
-    return [{ code: 'quorum', detail }];
-  }
-
   async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
-    const { held, allocated, moreAtRisk = 0, bound, isSealed, namesAlone, lastParts } = impact;
+    const { held, allocated, bound, isSealed, namesAlone, lastParts } = impact;
     const { soleStates = [] } = impact;
     const reserved = await reservedBy();
-    const status = replica.status();
-    const { term } = status;
+    const { term, configuration } = replica.status();
     if (replica.mayAct() === null) return nobody(term);
-    const progress = status.progress.filter((one) => !deps.isBehind(one.peer));
-    const votes = quorumWithout(peer, { ...status, progress }, { self, leaseMs, nowMs: nowMs() });
-    const reasons = whyUnsafe({ ...votes, ...impact });
-    if (!reasons.some(({ code }) => code === 'quorum')) reasons.unshift(...whyUnlinked(votes));
+    const reasons = objectionsToStop({
+      peer,
+      isMember: isMember(configuration, peer),
+      facts: deps.facts(),
+      copies: impact,
+      nameOf: (one) => directory.nameOf(one),
+    });
     return {
       acting: true,
       term,
@@ -142,7 +130,7 @@ export function createSafety(deps: SafetyDeps): Safety {
         code,
         detail: detail.slice(0, 512),
       })),
-      pinsAtRisk: atRisk(held ?? []).length + moreAtRisk + soleStates.length,
+      pinsAtRisk: pinsOf(atRiskWithout(peer, held ?? [])) + soleStates.length,
       ...(bound !== undefined && { pinsBound: bound }),
       ...(isSealed !== undefined && { isSealed }),
       ...(namesAlone !== undefined && { namesAlone }),

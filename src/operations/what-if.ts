@@ -5,38 +5,31 @@
  */
 
 import { setImmediate as yieldToLoop } from 'node:timers/promises';
-import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { type Cut, cutsAmong } from '../health/rules/voter-links.ts';
 import type { Node } from '../node/node.ts';
+import type { Facts, Gone } from '../prediction/facts.ts';
+import { outcomeOf } from '../prediction/outcome.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { isStoring } from '../replication/plan/observed.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import { pagesOf } from '../system/pages.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { GapsAnswer } from '../wire/node-message.ts';
-import { isPackPin } from '../wire/pin-kind.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import { unknownCopyText } from '../wording/copy-text.ts';
 import { adoptionHoldText } from './rebalance-hold.ts';
 import { type Arrival, createArrivalEstimate, type Newcomer } from './what-if-add.ts';
-import {
-  type AssumedMember,
-  createGroupPlanner,
-  electionAfter,
-  type GroupOutcome,
-  type GroupPlanner,
-} from './what-if-rules.ts';
+import { createPinTally, type PinTally } from './what-if-pins.ts';
+import type { AssumedMember } from './what-if-rules.ts';
 
 /** Planning yields to the event loop after this long. */
 const sliceMs: Ms = 2;
 const waitingMax = 32;
-const gapPagesMax = 30;
-const gapsPerSlice = 50;
 
 export type Outcome = Answer<'LossOutcome'>;
 
@@ -51,9 +44,9 @@ export interface WhatIf {
 }
 
 export interface WhatIfDeps {
-  readonly node: Pick<Node, 'directory' | 'leadership' | 'stores'>;
+  readonly node: Pick<Node, 'stores'>;
   readonly health: Pick<HealthWatch, 'of'>;
-  readonly votes: (peer: PeerId) => boolean;
+  readonly view: { facts(): Facts; evidenceAgeMs(): Ms | null };
   readonly isDraining: (peer: PeerId) => boolean;
   readonly isPaused: () => boolean;
   readonly replication: () => ReplicationSummary | null;
@@ -87,34 +80,30 @@ function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): str
   return notes;
 }
 
-/** Names the cut links between the voters that remain. */
-function cutNotesOf(cuts: readonly Cut[], members: readonly AssumedMember[]): string[] {
-  return cuts.flatMap((cut) => {
-    const ends = members.filter(({ peerId, isGone }) => !isGone && cut.includes(peerId));
-    const names = ends.map(({ name }) => name).sort();
-    return names.length === 2 ? `${listOf(names)} have no link to each other` : [];
-  });
-}
-
-type Sums = Record<'pinsBelowMin' | 'pinsLost' | 'pinsStayingBelowMin' | 'bytesToCopy', number>;
-
-/** Adds a group's outcome to the sums, or takes it off again. */
-function tally(sums: Sums, group: PinGroup, outcome: GroupOutcome, sign: 1 | -1): void {
-  const { copies, added, refetched } = outcome;
-  const pins = sign * group.pins;
-  if (copies < group.min) sums.pinsBelowMin += pins;
-  if (copies === 0 && group.peers.length > 0) sums.pinsLost += pins;
-  if (copies + added + refetched < group.min) sums.pinsStayingBelowMin += pins;
-  sums.bytesToCopy += sign * added * group.bytes;
+/** Names the remaining voters that do not count, and the cut links between them. */
+function voterNotesOf(facts: Facts, members: readonly AssumedMember[], ageMs: Ms | null): string[] {
+  const namesOf = (peers: readonly PeerId[]): string[] =>
+    members
+      .filter(({ peerId, isGone }) => !isGone && peers.includes(peerId))
+      .map(({ name }) => name)
+      .sort();
+  const mute = facts.voters.filter(({ vote }) => vote === 'none').map(({ peerId }) => peerId);
+  const cuts = facts.cuts.map(namesOf).filter((names) => names.length === 2);
+  return [
+    ...(ageMs === null ? ['no leader is heard here, so it is unknown which voters count'] : []),
+    ...namesOf(mute).map((name) => `the vote of ${name} does not count; the status says why`),
+    ...cuts.map((names) => `${listOf(names)} have no link to each other`),
+  ];
 }
 
 export function createWhatIf(deps: WhatIfDeps): WhatIf {
-  const { directory, leadership, stores } = deps.node;
+  const { stores } = deps.node;
+  const query: CatalogQuery = async (name, args) => (await stores.catalog.query(name, args)).value;
   const exclusive = createMutex();
   let waiting = 0;
 
   function assume(member: Certificate & Tagged, lose: readonly string[]): AssumedMember {
-    const { state, score, flapsForMs, record } = deps.health.of(member.peerId);
+    const { state, flapsForMs, record } = deps.health.of(member.peerId);
     // Whether a member is silent is decided by the failure detector, which is more current.
     const unknown = deps.replication()?.unknown ?? [];
     return {
@@ -123,35 +112,11 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       isUnknown: unknown.some(
         ({ peerId, cause }) => peerId === member.peerId && cause !== 'silent',
       ),
-      canVote: deps.votes(member.peerId),
       draining: deps.isDraining(member.peerId),
       flapping: flapsForMs > 0,
-      score,
       bytesStored: record?.figures?.bytes_stored ?? 0,
       bytesFree: record?.figures?.bytes_free ?? null,
     };
-  }
-
-  /** Corrects the sums for incomplete copies. Returns false if the leader did not name them all. */
-  async function countGaps(sums: Sums, plan: GroupPlanner): Promise<boolean> {
-    let after: CidText | null = null;
-    for (let pages = 0; pages < gapPagesMax; pages++) {
-      const page: GapsAnswer | null = await deps.gaps(after);
-      if (page === null) return false;
-      const cids = page.pins.map(({ cid }) => cid);
-      const { value } = await stores.catalog.query('pins.getMany', { cids });
-      for (const [i, pin] of value.pins.entries()) {
-        if (pin === null) continue;
-        const pins = Number(!isPackPin(pin));
-        const group = { ...pin, peers: pin.allocation.peers, pins, bytes: pin.bytes ?? 0 };
-        tally(sums, group, plan(group), -1);
-        tally(sums, group, plan(group, page.pins[i]?.peers), 1);
-        if (i % gapsPerSlice === 0) await yieldToLoop();
-      }
-      after = page.next;
-      if (after === null) return true;
-    }
-    return false;
   }
 
   /** Visits all groups of pins, and yields in between. Returns a note if sizes are missing. */
@@ -162,7 +127,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     let unsized = 0;
     const pages = pagesOf(async (after) => {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
-      return (await stores.catalog.query('pins.grouped', { after })).value;
+      return query('pins.grouped', { after });
     });
     for await (const page of pages) {
       unsized += page.unsized;
@@ -177,20 +142,10 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     return unsized === 0 ? [] : [`the bytes leave out ${plural(unsized, 'pin')} of unknown size`];
   }
 
-  async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
-    const planner = createGroupPlanner(members);
-    const plan: GroupPlanner = (group, gaps) => {
-      return { ...planner(group, gaps), ...(!repairs && { added: 0 }) };
-    };
-    const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
-    const sizeNotes = await eachGroup(signal, (group) => {
-      sums.pins += group.pins;
-      tally(sums, group, plan(group), 1);
-    });
-    const knowsGaps = sums.pins === 0 || (await countGaps(sums, plan));
-    // A pin that changed between the two passes may have been taken off without being counted.
-    for (const key of Object.keys(sums) as (keyof Sums)[]) sums[key] = Math.max(0, sums[key]);
-    return { sums, knowsGaps, sizeNotes };
+  async function countPins(tally: PinTally, signal: AbortSignal) {
+    const sizeNotes = await eachGroup(signal, tally.add);
+    const knowsGaps = tally.sums().pins === 0 || (await tally.correct(deps.gaps, query));
+    return { sums: tally.sums(), knowsGaps, sizeNotes };
   }
 
   async function queued<T>(work: () => Promise<T>): Promise<T> {
@@ -208,17 +163,27 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const lose = lostNames(loss, known);
       const members = known.map((member) => assume(member, lose));
       const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
-      const halves = directory.configuration();
-      const cuts = cutsAmong(halves.voters, deps.health.of);
-      const leading = leadership.view().leader;
-      const { leader, ...election } = electionAfter(halves, members, leading, cuts);
+      const gone = members
+        .filter(({ isGone }) => isGone)
+        .map(({ peerId }): Gone => ({ peer: peerId, part: 'machine' }));
+      const facts = deps.view.facts();
+      const evidenceAgeMs = deps.view.evidenceAgeMs();
+      const { hasQuorum, leader, failureTolerance, endedServices } = outcomeOf(facts, gone);
       const { sums, knowsGaps, sizeNotes } = await queued(() =>
-        countPins(members, leader !== null, signal),
+        countPins(createPinTally(members, gone, leader !== null), signal),
       );
-      const alreadyDown = down.map(({ name }) => name).sort();
       const pinNotes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
-      const notes = [...cutNotesOf(cuts, members), ...pinNotes];
-      return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
+      return {
+        lose,
+        alreadyDown: down.map(({ name }) => name).sort(),
+        quorum: hasQuorum,
+        leader: members.find(({ peerId }) => peerId === leader)?.name ?? null,
+        failureTolerance,
+        ...sums,
+        daemonsLost: endedServices.map(({ type }) => type),
+        evidenceAgeMs,
+        notes: [...voterNotesOf(facts, members, evidenceAgeMs), ...pinNotes],
+      };
     },
     add: async (newcomer, signal) => {
       const storing = (await deps.members())

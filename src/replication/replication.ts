@@ -238,7 +238,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       const { count } = await query('allocations.count', { peer });
       const member = directory.configuration().members.find(({ peerId }) => peerId === peer);
       const mayHold = count > 0 || (member !== undefined && isStoring(member.role));
-      return { held: mayHold ? null : [], allocated: count };
+      return { peer, held: mayHold ? null : [], allocated: count };
     }
   }
 

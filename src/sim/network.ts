@@ -41,6 +41,8 @@ export interface Network<P> {
   setSlow(node: number, delayMs: Ms): void;
   /** Limits what `node` sends to all others; Infinity lifts the limit. */
   setRate(node: number, bytesPerMs: number): void;
+  /** Larger frames of the bulk lane no longer reach `node`; Infinity ends that. */
+  setMtu(node: number, bytes: number): void;
   /** Closes a healthy connection on both sides; it will be redialled. */
   reset(a: number, b: number): void;
   /** Opens every connection at once, whatever is cut. */
@@ -93,6 +95,7 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
   const cuts: boolean[] = new Array(nodes * nodes).fill(false);
   const lastArrivalMs: number[] = new Array(nodes * nodes).fill(0);
   const slow: Ms[] = new Array(nodes).fill(0);
+  const mtus: number[] = new Array(nodes).fill(Number.POSITIVE_INFINITY);
   const uplinks: Uplink[] = Array.from({ length: nodes }, () => ({
     bytesPerMs: Number.POSITIVE_INFINITY,
     freeMs: 0,
@@ -248,6 +251,8 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
 
   function transmit(from: number, to: number, connection: number, packet: P): void {
     if (cuts[at(from, to)]) return;
+    const mtu = mtus[to] as number;
+    if (Number.isFinite(mtu) && (deps.bulkBytesOf(packet) ?? 0) > mtu) return;
     if (weather.loss > 0 && prng.chance(weather.loss)) return;
     deliver(from, to, connection, packet);
     if (weather.duplication > 0 && prng.chance(weather.duplication)) {
@@ -311,8 +316,12 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     healAll: () => {
       cuts.fill(false);
       slow.fill(0);
+      mtus.fill(Number.POSITIVE_INFINITY);
       for (const uplink of uplinks)
         Object.assign(uplink, { bytesPerMs: Number.POSITIVE_INFINITY, freeMs: 0 });
+    },
+    setMtu: (node, bytes) => {
+      mtus[node] = bytes;
     },
     setSlow: (node, delayMs) => {
       slow[node] = delayMs;

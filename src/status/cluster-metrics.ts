@@ -4,13 +4,15 @@
  * sample.
  */
 
+import type { PeerId } from '../base/brand.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { spareVoters } from '../health/failure-tolerance.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import { spareVoters } from '../prediction/electorate.ts';
+import { outcomeOf } from '../prediction/outcome.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
+import { toleranceOf, type VotingInput, votingFactsOf } from './facts.ts';
 import type { Mode } from './mode.ts';
-import { toleranceOf, type VotingInput, votes } from './status-page.ts';
 
 export interface FigureSources {
   readonly leader: () => LeaderAnswer;
@@ -23,16 +25,17 @@ export interface FigureSources {
 const flag = (holds: boolean): number => (holds ? 1 : 0);
 
 function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
+  const counting = (): readonly PeerId[] => outcomeOf(votingFactsOf(voting()), []).voting;
   const spare = (): number => {
-    const input = voting();
-    return spareVoters(input.consensus.configuration, (peer) => votes(input, peer));
+    const peers = counting();
+    return spareVoters(voting().consensus.configuration, (peer) => peers.includes(peer));
   };
   metrics.gauge('voters', 'Voters of the cluster', () => {
     return voting().consensus.configuration.voters.length;
   });
   metrics.gauge('voters_reachable', 'Voters that take part in decisions, as seen here', () => {
-    const input = voting();
-    return input.consensus.configuration.voters.filter((peer) => votes(input, peer)).length;
+    const peers = counting();
+    return voting().consensus.configuration.voters.filter((peer) => peers.includes(peer)).length;
   });
   metrics.gauge('has_quorum', '1 if a majority of the voters takes part, else 0', () =>
     flag(spare() >= 0),

@@ -6,8 +6,8 @@
 
 import type { PeerId } from '../base/brand.ts';
 import type { Configuration } from '../consensus/api.ts';
-import { spareVoters } from '../health/failure-tolerance.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
+import { spareVoters } from '../prediction/electorate.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { degradedReasonText } from '../wording/health-text.ts';
 import type { CodeOf } from '../wording/phrases.ts';

@@ -29,22 +29,23 @@ import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
+import type { Facts } from '../prediction/facts.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { reportClusterMetrics } from './cluster-metrics.ts';
+import {
+  currentHealthRecordOf,
+  evidenceAgeMsOf,
+  fleetServicesOf,
+  toleranceOf,
+  type VotingInput,
+  votingFactsOf,
+  whyMute,
+} from './facts.ts';
 import type { Readiness } from './mode.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
 import { createSituationReader } from './situation.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
-import {
-  currentHealthRecordOf,
-  leaderRow,
-  memberRow,
-  type StatusInput,
-  statusPage,
-  type VotingInput,
-  votes,
-  whyMute,
-} from './status-page.ts';
+import { leaderRow, memberRow, type StatusInput, statusPage } from './status-page.ts';
 
 /** The counts of the index on the status page may be this old. */
 const countsMsMax: Ms = 250;
@@ -89,8 +90,11 @@ export interface NodeView {
   reachedWallMs(): Ms;
   /** The reason code that a voter reports for being unable to vote now, or null. */
   whyMute(peer: PeerId): string | null;
-  /** Whether a voter takes part in decisions. */
-  votes(peer: PeerId): boolean;
+  /** The voters and the daemons as they are now, for a prediction. */
+  facts(): Facts;
+  /** The age of the leader's word on the voters; null if this node has none. */
+  evidenceAgeMs(): Ms | null;
+  failureTolerance(): number;
 }
 
 const shownMs: Ms = 24 * 3_600_000;
@@ -206,6 +210,9 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
 
   const voting = (): VotingInput => ({
     consensus: replica.status(),
+    nowMs: deps.clock.now().monoMs,
+    leaseMs: deps.config.timing.leaseMs,
+    isDraining: (peer) => deps.maintenanceState()?.isDraining(peer) ?? false,
     strays: node.strays(),
     trust: node.trust,
     clashes: node.clashes,
@@ -233,7 +240,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   async function input(): Promise<StatusInput> {
     const index = await indexCounts();
     const indexing = await deps.indexing();
-    const records = await deps.maintenanceState()?.read();
+    await deps.maintenanceState()?.read();
     const { members, voters } = directory.configuration();
     const undialable = members
       .filter(({ peerId, votes }) => votes && !voters.includes(peerId))
@@ -244,7 +251,6 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       return setup === undefined ? [] : [{ name, role, setup }];
     });
     return {
-      draining: new Set(records?.drains.map(({ peer }) => peer) ?? []),
       paused: deps.maintenanceState()?.pause() ?? null,
       member: node.member,
       certificate: node.certificate(),
@@ -324,7 +330,12 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     healMesh: deps.health.healMesh,
     clusterWallMs: () => clusterWallMs(deps.clock, directory),
     reachedWallMs: () => majorityMs(deps.clock, directory),
-    votes: (peer) => votes(voting(), peer),
+    facts: () => {
+      const input = voting();
+      return { ...votingFactsOf(input), services: fleetServicesOf(input) };
+    },
+    evidenceAgeMs: () => evidenceAgeMsOf(voting()),
+    failureTolerance: () => toleranceOf(voting()),
     whyMute: (peer) => whyMute(voting(), peer),
     member: async (name) => {
       const certificate = directory.byName(name);

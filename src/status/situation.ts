@@ -8,8 +8,10 @@ import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';
 import { isEarly } from '../wire/certificate.ts';
+import type { HealthGossip } from '../wire/health-record.ts';
+import { currentHealthRecordOf, stalledByLeader, votingFactsOf } from './facts.ts';
 import type { StatusPage } from './status-document.ts';
-import { currentHealthRecordOf, cutsOf, type StatusInput, votes } from './status-page.ts';
+import type { StatusInput } from './status-page.ts';
 
 /** The outlook reads every placement, so requests share one for this long. */
 const outlookMsMax: Ms = 1000;
@@ -28,6 +30,17 @@ export interface SituationDeps {
 }
 
 type Page = Omit<StatusPage, 'incidents'>;
+
+/** Each link once, although both of its ends may report it. */
+function narrowLinksOf(
+  members: readonly { readonly name: string; readonly record: HealthGossip | null }[],
+  nameOf: (peer: PeerId) => string,
+): string[][] {
+  const pairs = members.flatMap(({ name, record }) =>
+    (record?.narrow ?? []).map((peer) => [name, nameOf(peer)].sort()),
+  );
+  return [...new Map(pairs.map((pair) => [pair.join(), pair])).values()];
+}
 
 export function createSituationReader(
   deps: SituationDeps,
@@ -88,10 +101,12 @@ export function createSituationReader(
     const wallMs = deps.wallMs();
     const ageOf = (sinceMs: Ms): Ms => Math.max(0, wallMs - sinceMs);
     const voters = new Set(page.election.voters.map(({ name }) => name));
+    const facts = votingFactsOf(input);
+    const nameOf = (peer: PeerId): string => input.directory.nameOf(peer);
     const members = page.members.map((member) => ({
       ...member,
       isVoter: voters.has(member.name),
-      canVote: voters.has(member.name) && votes(input, member.peerId),
+      canVote: facts.voters.some(({ peerId, vote }) => peerId === member.peerId && vote !== 'none'),
       record: currentHealthRecordOf(input, member.peerId),
     }));
     full = fullStoresAfter(full, { members, replication: page.replication }, deps.monoMs());
@@ -103,7 +118,9 @@ export function createSituationReader(
       failureTolerance: page.election.failureTolerance,
       members,
       fullStores: [...full.keys()],
-      cuts: cutsOf(input).map((cut) => cut.map((peer) => input.directory.nameOf(peer))),
+      cuts: facts.cuts.map((cut) => cut.map(nameOf)),
+      narrowLinks: narrowLinksOf(members, nameOf),
+      stalledVoters: stalledByLeader(input).map(nameOf),
       clocks: {
         majorityAheadMs: input.clocks.majorityAheadMs(),
         certificateEarlyMs: isEarly(claims, wallMs) ? claims.nbf * 1000 - wallMs : null,

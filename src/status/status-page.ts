@@ -7,24 +7,14 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { byName } from '../base/name-order.ts';
 import type { Pause } from '../catalog/query-operations.ts';
-import type { Status } from '../consensus/api.ts';
-import { isVoteless } from '../consensus/voter-liveness.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { FederationPage } from '../fleet/daemon-services.ts';
-import type { MemberHealth } from '../health/api.ts';
-import { canVote, failureTolerance } from '../health/failure-tolerance.ts';
 import { gradeOf } from '../health/rules/grade.ts';
-import { recordLastsMs } from '../health/rules/publish-schedule.ts';
-import { type Cut, cutsAmong } from '../health/rules/voter-links.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { MemberFile } from '../node/datadir/data-folder.ts';
-import type { Stray } from '../node/membership/strays.ts';
 import type { LeaderView } from '../node/replica/leadership.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
-import type { ClockWatch } from '../node/trust/clock-watch.ts';
-import type { IdentityClashMonitor } from '../node/trust/identity-clash.ts';
 import type { RefusalLog } from '../node/trust/refusal-log.ts';
-import type { Verifier } from '../node/trust/verifier.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { ownRelease } from '../system/release.ts';
 import { timeText } from '../system/time-text.ts';
@@ -32,25 +22,25 @@ import { version } from '../system/version.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EngineName } from '../wire/enums.ts';
 import { type Certificate, roles } from '../wire/member.ts';
+import {
+  alarmsOf,
+  currentHealthRecordOf,
+  evidenceAgeMsOf,
+  toleranceOf,
+  type VotingInput,
+} from './facts.ts';
 import type { Mode } from './mode.ts';
 import type { MemberRow, StatusPage } from './status-document.ts';
 
-export interface StatusInput {
+export interface StatusInput extends VotingInput {
   readonly member: MemberFile;
   readonly certificate: Certificate;
   readonly startedAtMs: Ms;
   readonly incarnation: number;
-  readonly consensus: Status;
   readonly mode: Mode;
-  readonly strays: readonly Stray[];
-  readonly trust: Verifier;
-  readonly clashes: IdentityClashMonitor;
-  readonly clocks: Pick<ClockWatch, 'differences' | 'majorityAheadMs'>;
   readonly refusalLog: RefusalLog;
   readonly warnings: readonly Warning[];
   readonly view: LeaderView;
-  readonly directory: Directory;
-  readonly healthOf: (peer: PeerId) => MemberHealth;
   readonly addresses: readonly string[];
   readonly statusUrl: string | null;
   /** This node's content host runs. */
@@ -59,50 +49,12 @@ export interface StatusInput {
   /** Also true while the copies move to another engine. */
   readonly hasCopiesInKubo: () => boolean;
   readonly replication: ReplicationSummary | null;
-  readonly draining: ReadonlySet<PeerId>;
   readonly paused: Pause | null;
   readonly indexing: StatusPage['indexing'];
   readonly mcp: StatusPage['mcp'];
   readonly index: Readonly<Record<string, number>>;
   readonly daemons: readonly DaemonView[];
   readonly federation: FederationPage | null;
-}
-
-/** The inputs that determine whether a voter takes part in decisions. */
-export type VotingInput = Pick<
-  StatusInput,
-  'consensus' | 'directory' | 'healthOf' | 'clashes' | 'clocks' | 'strays' | 'trust'
->;
-
-/** The peer's health record; null if the peer is down or has not refreshed it in time. */
-export function currentHealthRecordOf(input: VotingInput, peer: PeerId): MemberHealth['record'] {
-  const { state, record, recordAgeMs } = input.healthOf(peer);
-  const lastsMs = recordLastsMs(input.directory.configuration().members.length);
-  return state === 'failed' || state === 'left' || (recordAgeMs ?? 0) >= lastsMs ? null : record;
-}
-
-/**
- * The reason codes in the peer's health record. A record that was not refreshed in time has none.
- */
-function healthCodesOf(input: VotingInput, peer: PeerId): string[] {
-  const { record, recordAgeMs } = input.healthOf(peer);
-  const fresh = (recordAgeMs ?? 0) < recordLastsMs(input.directory.configuration().members.length);
-  return fresh ? (record?.reasons ?? []).map(({ code }) => code) : [];
-}
-
-/**
- * The codes of conditions that need an operator, seen here or reported by the member. A reported
- * clash expires, because its sender may be the duplicate machine and be gone by now.
- */
-function alarmsOf(input: VotingInput, peer: PeerId): string[] {
-  const { clashes, directory } = input;
-  const reported =
-    clashes.isReported(peer) || healthCodesOf(input, peer).includes('identity-clash');
-  const own = peer === directory.self && clashes.own() !== null;
-  return [
-    ...(reported || own || clashes.clashes(peer) ? ['identity-clash'] : []),
-    ...(healthCodesOf(input, peer).includes('corrupt') ? ['corrupt'] : []),
-  ];
 }
 
 /** One row of `members`. */
@@ -124,7 +76,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     release: self ? ownRelease : info.release,
     capabilities: (self ? input.holdsContent : info.content !== null) ? ['content'] : [],
     state,
-    draining: input.draining.has(peerId),
+    draining: input.isDraining(peerId),
     flapping: flapsForMs > 0,
     alarms: alarmsOf(input, peerId),
     dialable: record?.dialable ?? null,
@@ -154,40 +106,6 @@ export function leaderRow(directory: Directory, leader: PeerId | null, ownUrl: s
   const statusUrl = self ? ownUrl : directory.infoOf(leader).statusUrl;
   return { name: certificate.name, peerId: leader, role: certificate.role, statusUrl };
 }
-
-/** A voter's own reason codes: why it can't lead (only a leader knows), and why it is unhealthy. */
-function reportedCodesOf(input: VotingInput, peer: PeerId): (string | null)[] {
-  const { consensus, directory } = input;
-  const heard = consensus.state === 'leader' ? consensus.progress : [];
-  const cannotLead =
-    peer === directory.self
-      ? consensus.cannotLeadReason
-      : (heard.find((one) => one.peer === peer)?.cannotLead ?? null);
-  return [cannotLead, ...healthCodesOf(input, peer)];
-}
-
-/** The reason code that a voter reports for not voting although it answers, or null. */
-export const whyMute = (input: VotingInput, peer: PeerId): string | null =>
-  reportedCodesOf(input, peer).find(isVoteless) ?? null;
-
-/** Whether a voter takes part in decisions, as far as this node knows. The leader knows most. */
-export function votes(input: VotingInput, peer: PeerId): boolean {
-  // Such a member answers probes and its gossip may arrive, but no consensus frame passes.
-  if (input.clocks.differences().some((one) => one.peer === peer && one.isRefused)) return false;
-  return canVote({
-    state: input.healthOf(peer).state,
-    reported: reportedCodesOf(input, peer),
-    alarms: alarmsOf(input, peer),
-    strayed: input.strays.some(({ name }) => name === input.directory.nameOf(peer)),
-    refusal: input.trust.judge(peer).refusal?.code ?? null,
-  });
-}
-
-export const cutsOf = (input: VotingInput): Cut[] =>
-  cutsAmong(input.consensus.configuration.voters, input.healthOf);
-
-export const toleranceOf = (input: VotingInput): number =>
-  failureTolerance(input.consensus.configuration, (peer) => votes(input, peer), cutsOf(input));
 
 function electionPart(input: StatusInput): Answer<'Election'> {
   const { consensus, directory } = input;
@@ -219,6 +137,7 @@ function electionPart(input: StatusInput): Answer<'Election'> {
       .map((peer) => ({ ...row(peer), state: input.healthOf(peer).state })),
     quorum: voters.length === 0 ? 0 : quorum,
     failureTolerance: toleranceOf(input),
+    evidenceAgeMs: evidenceAgeMsOf(input),
   };
 }
 

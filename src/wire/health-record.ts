@@ -53,6 +53,9 @@ const voterLinksSchema = z.object({
 /** Limits that keep the record within the size of a gossip message. */
 export const reasonsSaidMax = 8;
 export const detailCharactersMax = 256;
+export const namedVotersMax = 16;
+
+const namedVoters = z.array(z.string().min(1).max(128)).max(namedVotersMax).optional();
 
 export const healthGossipSchema = z.looseObject({
   type: z.literal('health'),
@@ -93,7 +96,11 @@ export const healthGossipSchema = z.looseObject({
   dialable: z.boolean().nullable().optional(),
   notDialledBy: z.array(z.string().min(1).max(128)).max(8).optional(),
   /** The running voters to which this voter has long had no link. Left out if there is none. */
-  unlinked: z.array(z.string().min(1).max(128)).max(16).optional(),
+  unlinked: namedVoters,
+  /** The voters and standbys whose link to this voter loses full-sized packets. Since 0.7. */
+  narrow: namedVoters,
+  /** In the leader's record: the running voters that have long stored no entry. Since 0.7. */
+  stalledVoters: namedVoters,
   /** Left out by nodes that do not vote, and by releases before 0.5. */
   voterLinks: voterLinksSchema.optional(),
   /** The private network's keys in force, by fingerprint; an older program doesn't say. */

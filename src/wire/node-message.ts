@@ -326,6 +326,13 @@ export type Gaps = z.infer<typeof gapsSchema>;
 export const gapsAnswerSchema = z.looseObject({
   pins: z.array(z.looseObject({ cid, peers: z.array(peerId).max(1000) })).max(1000),
   next: cid.nullable(),
+  /** On the first page, since 0.7: every busy name, with its holders that are far behind. */
+  names: z
+    .array(z.looseObject({ name: z.string().max(64), peers: z.array(peerId).max(1000) }))
+    .max(10_000)
+    .optional(),
+  /** Too many pins are too new for the nodes' reports, and are left out. */
+  isPartial: z.boolean().optional(),
 });
 export type GapsAnswer = z.infer<typeof gapsAnswerSchema>;
 

@@ -5,6 +5,7 @@ import { type CodeOf, capitalized, phrasesOf, spaced } from './phrases.ts';
 /** What lowers a health score, for places that lack the reason's own detail. */
 export const healthReasonText = phrasesOf({
   'store-not-writable': 'its log or catalog cannot be written',
+  'disk-stalled': 'its disk completes no write',
   'identity-clash': 'another machine runs with its key',
   corrupt: "its log contradicts the leader's",
   'event-loop-stalled': 'its agent stalled for a second or more',
@@ -36,6 +37,7 @@ export const healthReasonText = phrasesOf({
   'slow-round-trips': 'its network is slow',
   'gossip-undelivered': 'it receives no gossip',
   'mesh-link-silent': 'a mesh connection carries no answers',
+  'packets-lost': 'a link loses full-sized packets',
   'one-sided-link': 'a link works in only one direction',
   'daemon-stopped': 'it is not running',
   'daemon-crash-loop': 'it keeps crashing',

@@ -16,7 +16,7 @@ import {
   type Pause,
   type SafeToStop,
 } from '../../client/index.ts';
-import { boundText, soleStateText } from '../../replication/plan/safety.ts';
+import { boundText, soleStateText } from '../../prediction/objections.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -76,7 +76,10 @@ function drainText(state: Drain): string {
       ? `It keeps its copies of ${plural(allocated, 'pin')} until they are released. If too few ` +
         'other nodes can take a pin, status counts it as below its minimum.\n'
       : '';
-    return `${name} is drained: it does not lead, and it may be stopped\n${staying}`;
+    const against = (state.reasons ?? []).map(({ detail }) => detail).join('; ');
+    const verdict =
+      against === '' ? 'and it may be stopped' : `but it should not stop now: ${against}`;
+    return `${name} is drained: it does not lead, ${verdict}\n${staying}`;
   }
   const lead = leads ? 'still leads, ' : '';
   const relying =

@@ -102,11 +102,14 @@ export function quorumText({ election, degradedReason }: Status): string {
   const { quorum, failureTolerance } = election;
   const needed = `a quorum needs ${quorum}`;
   if (degradedReason === 'no-quorum') return `${needed}, and is lost`;
+  if (election.evidenceAgeMs === null && failureTolerance === 0)
+    return `${needed}, and how many more may fail is unknown`;
   return `${needed}, and ${failureTolerance === 0 ? 'no' : failureTolerance} more may fail`;
 }
 
 /** A node with one of these reasons still leads if no other can. */
-const lastResort = /^(draining|unhealthy|disk-full|content-gone|loop-stalls|flapping|behind)$/;
+const lastResort =
+  /^(draining|unhealthy|disk-full|content-gone|packets-lost|loop-stalls|flapping|behind)$/;
 
 function storeText({
   bytesStored,

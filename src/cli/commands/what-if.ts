@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { parseSize } from '../../base/units.ts';
 import { plural } from '../../base/words.ts';
 import type { ArrivalOutcome, InputOf, LossOutcome } from '../../client/index.ts';
+import { daemonTitle } from '../../wording/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { repeated } from '../option-values.ts';
@@ -14,6 +15,7 @@ function outcomeText(outcome: LossOutcome): string {
   const { lose, alreadyDown, quorum, leader, failureTolerance, pins, pinsBelowMin } = outcome;
   const down = alreadyDown.length === 0 ? '' : ` (already down: ${alreadyDown.join(', ')})`;
   const kept = `kept; ${failureTolerance || 'none'} of the remaining voters may fail`;
+  const ended = (outcome.daemonsLost ?? []).map((type) => daemonTitle(type));
   const lines = [
     `Without ${lose.join(', ')}${down}:`,
     `  quorum          ${quorum ? kept : 'lost'}`,
@@ -21,6 +23,7 @@ function outcomeText(outcome: LossOutcome): string {
     `  pins lost       ${outcome.pinsLost} of ${pins}`,
     `  below minimum   ${pinsBelowMin} at first, ${outcome.pinsStayingBelowMin} after repairs`,
     `  repairs copy    ${sizeOf(outcome.bytesToCopy)}`,
+    ...(ended.length === 0 ? [] : [`  daemons lost    ${ended.join(', ')}`]),
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ];
   return `${lines.map(clean).join('\n')}\n`;

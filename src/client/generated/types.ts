@@ -2819,6 +2819,8 @@ export interface Election {
   learners: Voter[];
   quorum: number;
   failureTolerance: number;
+  /** The age of the leader's word on the voters; null if this node has none */
+  evidenceAgeMs?: number | null;
 }
 export interface Voter {
   name: string;
@@ -3962,6 +3964,10 @@ export interface LossOutcome {
   pinsLost: number;
   pinsStayingBelowMin: number;
   bytesToCopy: number;
+  /** The types of daemon that would serve on no member */
+  daemonsLost?: string[];
+  /** The age of the leader's word on the voters; null if this node has none */
+  evidenceAgeMs?: number | null;
   notes: string[];
 }
 export interface ArrivalOutcome {
@@ -4116,6 +4122,11 @@ export interface Drain {
   draining: boolean;
   /** The node does not lead, and no pin depends on its copies */
   drained: boolean;
+  /** Why its machine should not stop now, even if it is drained */
+  reasons?: {
+    code: string;
+    detail: string;
+  }[];
   leads: boolean;
   owner: string | null;
   reason: string | null;

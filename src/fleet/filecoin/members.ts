@@ -9,6 +9,8 @@ import { isServing } from '../../daemons/readiness.ts';
 import type { HealthWatch } from '../../health/api.ts';
 import { recordLastsMs } from '../../health/rules/publish-schedule.ts';
 import type { Node } from '../../node/node.ts';
+import { noFacts, type Service } from '../../prediction/facts.ts';
+import { outcomeOf } from '../../prediction/outcome.ts';
 import { encode } from '../../wire/cbor.ts';
 import { type ChainReport, chainExportSchema, chainServesSchema } from '../../wire/chain-report.ts';
 import { decodeNodeMessage } from '../../wire/node-message.ts';
@@ -32,8 +34,8 @@ export interface ChainMember extends ChainReport {
 export interface ChainMembers {
   /** Those whose node answers. The members of this node's zone come first. */
   all(): ChainMember[];
-  /** Asks them, because their reports may be seconds old. */
-  doesAnyServe(genesis: string | null): Promise<boolean>;
+  /** Whether no other member's node serves. Asks them, since their reports may be seconds old. */
+  isLastServing(genesis: string | null): Promise<boolean>;
   fetchSnapshot(donor: PeerId, file: string, onAmount: OnAmount): Promise<void>;
 }
 
@@ -59,8 +61,12 @@ export function startChainMembers(deps: MembersDeps, daemon: Daemon): ChainMembe
   const ask = (peer: PeerId, name: string): Promise<Uint8Array> =>
     mesh.request(peer, name, Uint8Array.of(0), { timeoutMs: askMsMax });
 
-  const serves = async (peer: PeerId): Promise<boolean> =>
-    decodeNodeMessage('answer', chainServesSchema, await ask(peer, 'chain-serves')).serves;
+  async function serviceOf({ peer, genesis }: ChainMember): Promise<Service> {
+    const serves = await ask(peer, 'chain-serves')
+      .then((answer) => decodeNodeMessage('answer', chainServesSchema, answer).serves)
+      .catch(() => false);
+    return { peer, type: 'lotus', network: genesis, state: serves ? 'serves' : 'down' };
+  }
 
   /** A member that has just started may ask before its gossip has arrived. */
   async function hostOf(peer: PeerId): Promise<string> {
@@ -83,10 +89,13 @@ export function startChainMembers(deps: MembersDeps, daemon: Daemon): ChainMembe
 
   return {
     all,
-    doesAnyServe: async (genesis) => {
-      for (const { peer } of all().filter((member) => member.genesis === genesis))
-        if (await serves(peer).catch(() => false)) return true;
-      return false;
+    isLastServing: async (genesis) => {
+      const own: Service = { peer: node.self, type: 'lotus', network: genesis, state: 'serves' };
+      const services = [own, ...(await Promise.all(all().map(serviceOf)))];
+      const { endedServices } = outcomeOf({ ...noFacts, services }, [
+        { peer: own.peer, part: 'lotus' },
+      ]);
+      return endedServices.length > 0;
     },
     fetchSnapshot: async (donor, file, onAmount) => {
       await content.ready();

@@ -26,7 +26,7 @@ const reason = 'its chain store is being renewed';
 const sleep = ({ signal }: RenewalJob, ms: Ms): Promise<void> => wait(ms, undefined, { signal });
 
 export async function checkNotLast({ members, watch }: RenewalJob): Promise<void> {
-  if (await members.doesAnyServe(watch.genesis())) return;
+  if (!(await members.isLastServing(watch.genesis()))) return;
   throw new AgentError(
     'conflict',
     "this is the fleet's last synced Lotus, and it serves no calls during a renewal; " +

@@ -3,7 +3,7 @@ import type { Ms } from '../../base/brand.ts';
 
 /** A daemon that does not come back blocks the other members for at most this long. */
 export const turnMsMax: Ms = 300_000;
-/** A restart waits at most this long for copies. */
+/** A restart waits at most this long for copies, or for another member's daemon. */
 export const copiesWaitMsMax: Ms = 600_000;
 /** Longer than a daemon takes to connect to the peers that accept it. */
 export const peersWaitMsMax: Ms = 10_000;
@@ -18,6 +18,8 @@ export interface TurnFacts {
   /** The members whose copies the leader can't count now; null without a report of the leader. */
   readonly unknownCopies: readonly { readonly overdue: boolean }[] | null;
   readonly waitedMs: Ms;
+  /** The restart is refused rather than end the daemon's service in the fleet. */
+  readonly sparesLast?: boolean;
 }
 
 /**
@@ -25,8 +27,10 @@ export interface TurnFacts {
  * pin that has too few copies while all holders are there keeps having too few.
  */
 export function waitsFor(code: string, facts: TurnFacts): boolean {
-  const { holdsCopies, unknownCopies, waitedMs } = facts;
+  const { holdsCopies, unknownCopies, waitedMs, sparesLast = false } = facts;
   if (ofAgent.includes(code)) return false;
+  if (code === 'last-daemon') return sparesLast;
+  if (code === 'daemon-starting') return sparesLast || waitedMs < copiesWaitMsMax;
   if (!ofCopies.includes(code)) return true;
   if (!holdsCopies || waitedMs >= copiesWaitMsMax) return false;
   return code === 'rehashing' || (unknownCopies?.some(({ overdue }) => !overdue) ?? true);

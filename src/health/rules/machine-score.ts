@@ -11,6 +11,8 @@ const diskFullBytes = 256 * 1024 * 1024;
 
 export interface AgentStats {
   readonly storeWritable: boolean;
+  /** Says which disk hangs or fails, if that of the log does. */
+  readonly diskTrouble?: string | null;
   /** The 99th percentile of event-loop lag since the last sample. */
   readonly loopLagMs: Ms;
   /** False where the node should hold content and its engine does not run. */
@@ -36,6 +38,7 @@ export function agentComponent(stats: AgentStats): Component {
   const findings: Finding[] = [...(stats.files ?? [])];
   if (!stats.storeWritable)
     findings.push({ code: 'store-not-writable', detail: 'the log or catalog cannot be written' });
+  else if (stats.diskTrouble) findings.push({ code: 'disk-stalled', detail: stats.diskTrouble });
   if (stats.identityClash)
     findings.push({ code: 'identity-clash', detail: "another machine runs with this node's key" });
   if (stats.corrupt) findings.push({ code: 'corrupt', detail: "its log contradicts the leader's" });

@@ -37,8 +37,8 @@ function median(values: readonly number[]): number | null {
   return sorted[Math.floor(sorted.length / 2)] ?? null;
 }
 
-export function meshComponent(stats: MeshStats): Component {
-  const findings: Finding[] = [];
+export function meshComponent(stats: MeshStats, ofVoters: Finding | null = null): Component {
+  const findings: Finding[] = ofVoters === null ? [] : [ofVoters];
   const { members, discovered, wanted, connected, links } = stats;
   if (members > 0 && links === 0)
     findings.push({ code: 'no-peers', detail: `none of ${members} members is linked` });

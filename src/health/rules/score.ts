@@ -11,6 +11,7 @@ import { degradedFrom, healthyGradeFrom, marginPoints } from './grade.ts';
 export const deductions = {
   // agent
   'store-not-writable': 100,
+  'disk-stalled': 100,
   'identity-clash': 100,
   corrupt: 100,
   'event-loop-stalled': 60,
@@ -49,6 +50,8 @@ export const deductions = {
   'gossip-undelivered': 25,
   'mesh-link-silent': 15,
   'one-sided-link': 15,
+  // Both ends report it, and only one may be at fault.
+  'packets-lost': 15,
   // daemons
   'daemon-stopped': 100,
   'daemon-crash-loop': 100,

@@ -3,6 +3,7 @@
  * member that any third one reaches. Each voter publishes the voters to which it has no link.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Cut } from '../../prediction/facts.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { MemberState } from './watched-member.ts';
 
@@ -10,9 +11,6 @@ import type { MemberState } from './watched-member.ts';
 const cutAfterMs: Ms = 10_000;
 /** A link that counts as silent has carried nothing for eight seconds already. */
 const silentCutAfterMs: Ms = 2000;
-
-/** Two running voters without a link. */
-export type Cut = readonly [PeerId, PeerId];
 
 /**
  * Returns a function that takes the voters without a link now, and gives those that long had none.

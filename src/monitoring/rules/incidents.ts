@@ -25,6 +25,7 @@ import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
 import { type Exposure, fleetIncidents, ownRemoval } from './fleet-incidents.ts';
+import { type VoterSituation, voterIncidents } from './voter-incidents.ts';
 
 export type Incident = Answer<'Incident'>;
 
@@ -65,14 +66,11 @@ export interface CopyOutlook {
   readonly absentNodes: readonly string[];
 }
 
-export interface Situation {
+export interface Situation extends VoterSituation {
   readonly self: string;
   readonly degradedReason: string | null;
   readonly quorum: number;
-  readonly failureTolerance: number;
   readonly members: readonly MemberSituation[];
-  /** The names of each two running voters without a link. */
-  readonly cuts?: readonly (readonly string[])[];
   /** The alert rule that times a lack of copies. */
   readonly shortRule?: {
     readonly enabled: boolean;
@@ -366,20 +364,6 @@ function membersDown(situation: Situation): Incident[] {
     otherCountSentence(situation),
   ]);
   return [{ ...base, severity: isPlanned ? 'info' : 'critical', text }];
-}
-
-function linksCut({ cuts = [], failureTolerance }: Situation): Incident[] {
-  if (cuts.length === 0) return [];
-  const isLast = failureTolerance === 0;
-  const text = textOf([
-    ...cuts.map((names) => `${listOf(names)} run, but have no link to each other.`),
-    isLast && 'If one more voter fails, there may be no leader.',
-    'Check the route and the firewalls between them, for the mesh port in both directions.',
-  ]);
-  const nodes = [...new Set(cuts.flat())];
-  return [
-    { code: 'link-cut', severity: isLast ? 'critical' : 'warning', nodes, forMs: null, text },
-  ];
 }
 
 /** Each try of a daemon that keeps crashing is a start. Its alert lasts through those. */
@@ -680,7 +664,7 @@ function adviceOn({ rule, node }: OpenAlert, situation: Situation): string {
 function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[] {
   const down = namesOf(situation.members.filter(isDown));
   const isVoterLacking =
-    down.length > 0 || Boolean(situation.cuts?.length) || refusedByClock(situation).length > 0;
+    down.length + voterIncidents(situation).length > 0 || refusedByClock(situation).length > 0;
   const chains = chainsAstray(situation);
   const isTold = ({ rule, node }: OpenAlert): boolean =>
     rulesCovered.includes(rule) ||
@@ -855,7 +839,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...(situation.clocks ? clockIncidents(situation.self, situation.clocks) : []),
     ...degraded(situation),
     ...membersDown(situation),
-    ...linksCut(situation),
+    ...voterIncidents(situation),
     ...daemonsDown(situation),
     ...daemonsImpaired(situation),
     ...fleetIncidents(situation),

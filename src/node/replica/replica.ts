@@ -5,6 +5,7 @@
  * reverse order. After `stop`, everything handed to the store has been written.
  */
 import { randomBytes, randomInt } from 'node:crypto';
+import { dirname } from 'node:path';
 import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
@@ -32,6 +33,7 @@ import type { MemberFile } from '../datadir/data-folder.ts';
 import type { Stores } from '../datadir/stores.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createCompaction } from './compaction.ts';
+import { createDiskPulse, pulseFileIn } from './disk-pulse.ts';
 import { createRecoveryWatch, type DiskRecovery } from './disk-recovery.ts';
 import { createEventLoop } from './event-loop.ts';
 import { createProposer, type Proposer } from './proposer.ts';
@@ -96,6 +98,10 @@ export interface Replica {
   setHealth(score: () => number | null): void;
   /** Sets whether this node is unreachable, or not yet known to be reachable. */
   setUndialable(is: boolean): void;
+  /** Sets the peers whose link to this node loses full-sized packets. */
+  setNarrowPeers(peers: readonly PeerId[]): void;
+  /** Says how the log's disk hangs or fails; null if it works. */
+  diskTrouble(): string | null;
   /** 99th percentile of the event loop's lag within the last second. */
   loopLagMs(): Ms;
 }
@@ -225,6 +231,13 @@ export function createReplica(deps: ReplicaDeps): Replica {
     log: stores.log,
     onFailure: deps.onFailure,
   });
+  const mayVote = (): boolean =>
+    consensus
+      .status(clock.now())
+      .configuration.members.some(
+        ({ peerId, votes }) => votes && peerId === deps.certificate.peerId,
+      );
+  const pulse = createDiskPulse(pulseFileIn(deps.incomingDir), mayVote);
   const deadline = (timeoutMs: Ms): Ms => clock.now().monoMs + timeoutMs;
   let stalls = 0;
   let operation: MaintenanceFlags = { draining: false, paused: false, trouble: null };
@@ -232,6 +245,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
 
   let health = (): number | null => null;
   let undialable = true;
+  let narrowPeers: readonly PeerId[] = [];
   let loopLagMs: Ms = 0;
 
   const postConditions = (): void => {
@@ -246,6 +260,8 @@ export function createReplica(deps: ReplicaDeps): Replica {
       type: 'local',
       facts: {
         storeWritable,
+        diskStalled: storeWritable && pulse.trouble() !== null,
+        narrowPeers,
         undialable,
         paused,
         trouble,
@@ -267,10 +283,14 @@ export function createReplica(deps: ReplicaDeps): Replica {
       postConditions();
       compaction.start();
       folderWatch.start();
-      stopConditions = every(conditionsMs, postConditions);
+      stopConditions = every(conditionsMs, () => {
+        pulse.tick();
+        postConditions();
+      });
     },
     stop: async () => {
       stopConditions?.();
+      pulse.stop();
       await Promise.all([compaction.stop(), folderWatch.stop(), recoveryWatch.stop()]);
       loop.stop();
       const stopped = new AgentError('stopped', 'the agent is stopping');
@@ -312,6 +332,14 @@ export function createReplica(deps: ReplicaDeps): Replica {
     setUndialable: (is) => {
       undialable = is;
       postConditions();
+    },
+    setNarrowPeers: (peers) => {
+      narrowPeers = peers;
+      postConditions();
+    },
+    diskTrouble: () => {
+      const trouble = pulse.trouble();
+      return trouble && `the disk of ${dirname(deps.incomingDir)} ${trouble}`;
     },
     loopLagMs: () => loopLagMs,
     setMaintenanceFlags: (next) => {

@@ -64,12 +64,12 @@ export function createTurn(deps: TurnDeps, store: RecordStore) {
   async function check(request: UpdateRequest): Promise<readonly Reason[]> {
     const found = await recorded(request);
     if (found !== null) return [found];
-    return unexcused((await operations.safeToStop(null)).reasons, request);
+    return unexcused((await operations.safeToStop(null, 'agent')).reasons, request);
   }
 
   /** Takes the turn for `forMs`, or returns the reasons against it. */
   async function take(request: UpdateRequest, forMs: Ms): Promise<readonly Reason[]> {
-    const { reserved, reasons } = await operations.safeToStop(stopTurnMsMax);
+    const { reserved, reasons } = await operations.safeToStop(stopTurnMsMax, 'agent');
     let against = unexcused(reasons, request);
     if (against.length > 0 || !node.certificate().votes) return against;
     try {

@@ -4,6 +4,7 @@
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { Copies } from '../../prediction/objections.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { StandInsAnswer, StandInsWanted } from '../../wire/edit-protocol.ts';
 import type { Feature } from '../../wire/features.ts';
@@ -27,7 +28,6 @@ import type { Limits } from '../machine/limits.ts';
 import type { Procedure, Runtime } from '../machine/runtime.ts';
 import type { NodeView } from '../plan/observed.ts';
 import type { Cluster } from '../plan/pin-copies.ts';
-import type { HeldPin, SoleState } from '../plan/safety.ts';
 import type { Observed } from './observed.ts';
 
 /** The timeout of a challenge, for both sender and executor. */
@@ -50,23 +50,12 @@ export interface LeaderCalls extends CatalogCalls {
   }): readonly CopyStatus[];
 }
 
-export interface StopImpact {
-  /** The pins that were judged one by one; null if the leader has no full report yet. */
-  readonly held: readonly HeldPin[] | null;
-  /** Why `held` is null, if the member has said so. */
-  readonly cause?: string;
-  /** How many of its other pins would fall below their minimum. */
-  readonly moreAtRisk?: number;
-  /** Pins whose rules match too few other nodes. */
-  readonly bound?: number;
-  /** Pins whose other copies are still being re-hashed. */
-  readonly unproved?: number;
+export interface StopImpact extends Copies {
+  readonly peer: PeerId;
   /** Busy names whose next edit may be stored on this member alone. */
   readonly namesAlone?: number;
   /** Pins that it has in part, and no other node has whole. They are at risk only in a drain. */
   readonly lastParts?: number;
-  /** Its last states of names that no staying node replaces. */
-  readonly soleStates?: readonly SoleState[];
   /** Whether the answer follows the seal of its drain. Absent if the cluster is too old for one. */
   readonly isSealed?: boolean;
   /** Pins whose allocation names it. */

@@ -4,12 +4,11 @@
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopiesAnswer, CopyStatus, GapsAnswer } from '../../wire/node-message.ts';
+import type { CopiesAnswer, CopyStatus } from '../../wire/node-message.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import {
   causeOf,
   copyStateOf,
-  defaultStateOf,
   isChecking,
   isCredibleClaim,
   isVerified,
@@ -160,33 +159,5 @@ export function* knownCopies(context: LeaderContext, question: Question): Proced
     leads: true,
     gathering: views.some(({ role, state }) => isStoring(role) && state === 'suspect'),
     pins: [...found].map(([cid, pin]) => ({ ...describe(context, pin, answered), cid })),
-  };
-}
-
-export function* knownGaps(context: LeaderContext, after: CidText | null): Procedure<GapsAnswer> {
-  const later = new Set<CidText>();
-  for (const { listed, checks } of context.observed.nodes()) {
-    for (const [cid, { status }] of listed)
-      if (cid > (after ?? '') && status.state !== 'pinned') later.add(cid);
-    for (const [cid, { type }] of checks)
-      if (cid > (after ?? '') && type === 'doubted') later.add(cid);
-  }
-  const cids = [...later].sort().slice(0, context.limits.page);
-  const { pins } = yield* context.query('pins.getMany', { cids });
-  const cluster = context.cluster();
-  const isGap = (pin: PinRecord, peer: PeerId): boolean => {
-    const node = cluster.nodes.get(peer);
-    if (node === undefined || !isVerified(defaultStateOf(node.claim, cluster))) return false;
-    return !isVerified(copyStateOf(pin, node, cluster));
-  };
-  return {
-    pins: pins
-      .filter((pin) => pin !== null)
-      .map((pin) => ({
-        cid: pin.cid,
-        peers: pin.allocation.peers.filter((one) => isGap(pin, one)),
-      }))
-      .filter(({ peers }) => peers.length > 0),
-    next: later.size > cids.length ? (cids.at(-1) ?? null) : null,
   };
 }

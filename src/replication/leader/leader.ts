@@ -19,7 +19,8 @@ import type {
   LeaderView,
 } from './api.ts';
 import { createCopiesUnderWay } from './copies-under-way.ts';
-import { knownCopies, knownGaps } from './known-copies.ts';
+import { knownGaps } from './gaps.ts';
+import { knownCopies } from './known-copies.ts';
 import { createLastStates } from './last-states.ts';
 import { createNameProofs } from './name-proofs.ts';
 import { type NodeViewsInput, nodeViews } from './node-views.ts';

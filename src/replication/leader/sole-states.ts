@@ -3,10 +3,10 @@
  * staying node has their successor. They have no pin, so the rules for pins don't see them.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
+import type { SoleState } from '../../prediction/objections.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { copyStateOf, isVerified } from '../plan/copy-state.ts';
 import type { NodeView } from '../plan/observed.ts';
-import type { SoleState } from '../plan/safety.ts';
 import type { LeaderContext } from './api.ts';
 import { createNamePositions } from './name-positions.ts';
 import { hasListed, isDetached, traceStates } from './stranded-names.ts';

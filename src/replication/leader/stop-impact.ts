@@ -16,19 +16,19 @@ import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { type DrainSeal, sealOf } from '../../catalog/drain-seals.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
 import { neededAmong } from '../../catalog/query-placements.ts';
-import { createPinChanges } from '../machine/pin-changes.ts';
+import type { Holding } from '../../prediction/facts.ts';
+import { atRiskWithout } from '../../prediction/outcome.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type CopyState, causeOf, copyStateOf, isFailing, isVerified } from '../plan/copy-state.ts';
 import { type Claim, isStoring, type NodeView } from '../plan/observed.ts';
 import { type Cluster, pinCopiesOf } from '../plan/pin-copies.ts';
-import { atRisk } from '../plan/safety.ts';
 import { storedBytesOf } from '../plan/stored-size.ts';
 import { type LeaderContext, type StopImpact, stopRehashBytesMax } from './api.ts';
+import { unreportedPins } from './gaps.ts';
 import type { Proofs } from './proofs.ts';
 import { locateSuccessors, mayHideStates, type SoleStates } from './sole-states.ts';
 import { createStopNames, type StopNames, type StopNamesDeps } from './stop-names.ts';
 
-const changePagesMax = 10;
 const pollMs: Ms = 100;
 
 export interface StopDeps extends StopNamesDeps {
@@ -46,7 +46,7 @@ interface Question {
   readonly names: StopNames;
 }
 
-interface Assessment extends StopImpact {
+interface Assessment extends Omit<StopImpact, 'peer'> {
   /** The answer may change in a moment without anyone's help. */
   readonly isPending: boolean;
   /** Edits could go on without the member, and would not wait long for the other holders. */
@@ -58,8 +58,8 @@ interface Evidence {
   readonly pins: readonly PinRecord[];
   readonly names: StopNames;
   readonly soleStatesOf: SoleStates;
-  /** The pins at risk among those that are counted by their placements. */
-  readonly moreAtRisk: number;
+  /** The pins that are counted by their placements. */
+  readonly placed: readonly Holding[];
 }
 
 interface JudgedPin {
@@ -95,12 +95,9 @@ function* exceptionalPins(context: LeaderContext, own: NodeView): Procedure<CidT
   const range = { peer: own.peer, after: null, limit: limits.page };
   const cids = new Set((yield* query('allocations.forPeer', range)).cids);
   const nodes = [own, ...othersOf(own, context.cluster()).filter(({ state }) => state === 'alive')];
-  const changes = createPinChanges({ query, appliedIndex: () => Infinity });
-  for (const { claim } of nodes) if (claim.type === 'vouching') changes.rewind(claim.through);
-  for (let pages = 0; pages === 0 || changes.more(); pages++) {
-    if (pages === changePagesMax) return null;
-    for (const cid of yield* changes.next(limits.page)) cids.add(cid);
-  }
+  const unreported = yield* unreportedPins(context, nodes);
+  if (unreported === null) return null;
+  for (const cid of unreported) cids.add(cid);
   for (const { listed, checks } of nodes) {
     for (const cid of listed.keys()) cids.add(cid);
     for (const [cid, { type }] of checks) if (type === 'doubted') cids.add(cid);
@@ -210,7 +207,7 @@ function* readPins(
 /** Judges the pins and the busy names by the members' present states. */
 function judge(
   context: LeaderContext,
-  { own, pins, names, soleStatesOf, moreAtRisk }: Evidence,
+  { own, pins, names, soleStatesOf, placed }: Evidence,
   proofs: Proofs,
 ): Omit<Assessment, 'allocated'> {
   const cluster = context.cluster();
@@ -233,28 +230,32 @@ function judge(
     neededOf,
   );
   const short = judged.filter((one) => verifiedOf(one).length < one.min);
+  const isPlacedWell = atRiskWithout(own.peer, placed).length === 0;
   const isHopeless =
-    moreAtRisk > 0 || !short.every(isInFlight) || !busy.every((one) => one.isInFlight);
+    !isPlacedWell || !short.every(isInFlight) || !busy.every((one) => one.isInFlight);
   const unprovedPins = isHopeless ? 0 : proveOthers(context, judged, proofs);
   const unproved = unprovedPins + busy.filter((one) => one.isUnproved).length;
   const held = [
     ...busy.map((one) => one.held),
     ...judged.map((one) => {
-      return { cid: one.pin.cid, min: one.min, verifiedElsewhere: verifiedOf(one).length };
+      const holders = [own.peer, ...verifiedOf(one).map(({ peer }) => peer)];
+      return { cid: one.pin.cid, pins: 1, min: one.min, holders };
     }),
+    ...placed,
   ];
+  const isAtRisk = atRiskWithout(own.peer, held).length > 0;
   const soleStates = soleStatesOf(staying);
   const namesAlone = busy.filter((one) => one.mayWriteAlone).length;
   return {
     held,
-    moreAtRisk,
     unproved,
     ...(namesAlone > 0 && { namesAlone }),
     ...(parts.size > 0 && { lastParts: parts.size }),
     ...(soleStates.length > 0 && { soleStates }),
-    isPending: !isHopeless && atRisk(held).length + soleStates.length + unproved > 0,
+    isPending: !isHopeless && (isAtRisk || soleStates.length + unproved > 0),
     maySeal:
-      moreAtRisk + soleStates.length === 0 &&
+      isPlacedWell &&
+      soleStates.length === 0 &&
       short.every(({ pin }) => names.isOfRun(pin)) &&
       busy.every((one) => one.isClose && !one.isUnproved),
   };
@@ -291,16 +292,20 @@ function* assess(context: LeaderContext, asked: Question, deps: StopDeps): Proce
   });
   const without = { peer: own.peer, others: members };
   const { count: bound } = yield* query('placements.bound', without);
-  const rest = { ...without, vouching: others, except: cids, isDraining: own.draining };
-  const moreAtRisk =
-    own.claim.type === 'listing' ? 0 : (yield* query('placements.atRisk', rest)).count;
+  const rest = { peer: own.peer, except: cids };
+  const groups = own.claim.type === 'listing' ? [] : yield* query('placements.ofPeer', rest);
+  const placed = groups.map((group) => ({
+    pins: group.pins,
+    min: neededAmong(group, members, own.draining),
+    holders: group.peers.filter((peer) => peer === own.peer || others.includes(peer)),
+  }));
   const pins = yield* readPins(context, asked, cids);
   const cluster = context.cluster();
   yield* names.locate((pin) => mayHold(pin, own, cluster));
   const soleStatesOf = yield* locateSuccessors(context, own);
   // The rest runs in one step, so a node that stopped meanwhile is not included.
   if (vouching().join() !== others.join()) return { allocated, held: null, isPending: true };
-  const verdict = judge(context, { own, pins, names, soleStatesOf, moreAtRisk }, deps.proofs);
+  const verdict = judge(context, { own, pins, names, soleStatesOf, placed }, deps.proofs);
   return { allocated, ...(bound > 0 && { bound }), ...verdict };
 }
 
@@ -333,7 +338,7 @@ export function* stopImpactOf(
     const tookMs = runtime.nowMs() - begunMs;
     const idleMs = Math.max(pollMs, tookMs);
     if (!isPending || runtime.nowMs() + idleMs + tookMs > endMs)
-      return { ...impact, ...(canSeal && { isSealed: drain?.isSealed ?? false }) };
+      return { ...impact, peer, ...(canSeal && { isSealed: drain?.isSealed ?? false }) };
     yield* runtime.sleep(idleMs);
   }
 }

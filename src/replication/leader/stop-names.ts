@@ -6,15 +6,15 @@
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { NameHead } from '../../catalog/query-name-heads.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { Holding } from '../../prediction/facts.ts';
 import type { Procedure } from '../machine/runtime.ts';
-import type { HeldPin } from '../plan/safety.ts';
 import { type LeaderContext, stopRehashBytesMax } from './api.ts';
 import type { LastStates } from './last-states.ts';
 import { createNamePositions, crediblePeersOf, type Position } from './name-positions.ts';
 import type { NameProofs } from './name-proofs.ts';
 
 /** A name counts as busy for this long after an edit. Either way of judging it is safe. */
-const busyMs: Ms = 60_000;
+export const busyMs: Ms = 60_000;
 
 export interface StopNamesDeps {
   readonly nameProofs: NameProofs;
@@ -22,7 +22,7 @@ export interface StopNamesDeps {
 }
 
 export interface JudgedName {
-  readonly held: HeldPin;
+  readonly held: Holding;
   /** Whether enough other holders answer, so that waiting may help. */
   readonly isInFlight: boolean;
   /** Whether enough of them are at most a few states behind. */
@@ -107,8 +107,9 @@ export function createStopNames(
       const isRehashed = at < context.limits.stopProofs && (pin.bytes ?? 0) <= bytesLeft;
       if (isRehashed) bytesLeft -= pin.bytes ?? 0;
       const counted = current.length >= min ? current : close;
+      const holders = [peer, ...current.map((position) => position.peer)];
       return {
-        held: { cid: pin.cid, name, min, verifiedElsewhere: current.length },
+        held: { cid: pin.cid, name, pins: 1, min, holders },
         isInFlight: allocated === 0 || peers.filter((one) => staying.has(one)).length >= min,
         isClose,
         isUnproved: isClose && isRehashed && !prove(name, counted, min),

@@ -9,6 +9,7 @@ import { identityBugs } from './identity.ts';
 import { leadershipBugs } from './leadership.ts';
 import { operationBugs } from './operations.ts';
 import type { PlantedBug } from './planted-bug.ts';
+import { predictionBugs } from './predictions.ts';
 import { replicationBugs } from './replication.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -16,6 +17,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...atomicityBugs,
   ...operationBugs,
   ...identityBugs,
+  ...predictionBugs,
   ...replicationBugs,
 ];
 

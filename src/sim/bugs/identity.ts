@@ -134,12 +134,12 @@ export const identityBugs: readonly PlantedBug[] = [
     directed: 'a rolling restart that asks before each stop keeps the quorum',
     edits: [
       {
-        file: 'consensus/voter-liveness.ts',
-        find: "    if (cannotLead === 'unheard' || nowMs - lastAckMs > leaseMs) return false;\n",
-        replace: "    if (cannotLead === 'unheard' && nowMs < lastAckMs) return false;\n",
+        file: 'prediction/votes.ts',
+        find: "  if (cannotLead === 'unheard' || nowMs - lastAckMs > leaseMs) return false;\n",
+        replace: "  if (cannotLead === 'unheard' && nowMs < lastAckMs) return false;\n",
       },
       {
-        file: 'consensus/voter-liveness.ts',
+        file: 'prediction/votes.ts',
         find: 'steadyMs >= promiseLengthMs(leaseMs);',
         replace: 'steadyMs >= 0 * promiseLengthMs(leaseMs);',
       },

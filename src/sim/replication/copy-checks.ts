@@ -13,6 +13,7 @@
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { atRiskWithout } from '../../prediction/outcome.ts';
 import type {
   Leader,
   LeaderEvent,
@@ -21,7 +22,6 @@ import type {
 } from '../../replication/leader/api.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
-import { atRisk } from '../../replication/plan/safety.ts';
 import type { CopiesAnswer, Report } from '../../wire/node-message.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
@@ -84,8 +84,8 @@ interface Heard {
   unvouchedMs: Ms | null;
 }
 
-export const isSafeToStop = ({ held, moreAtRisk, unproved, soleStates }: StopImpact): boolean =>
-  held !== null && atRisk(held).length === 0 && !moreAtRisk && !unproved && !soleStates;
+export const isSafeToStop = ({ peer, held, unproved, soleStates }: StopImpact): boolean =>
+  held !== null && atRiskWithout(peer, held).length === 0 && !unproved && !soleStates;
 
 export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
   const { world, pins, disks, blocksOf, limits } = deps;

@@ -3,9 +3,8 @@
  * restarts, and a process that stalls repeatedly.
  */
 import { present } from '../../base/assert.ts';
-import { quorumWithout } from '../../consensus/voter-liveness.ts';
-import { whyUnsafe } from '../../replication/plan/safety.ts';
 import { createDetectors } from '../detectors.ts';
+import { objectionsOf } from '../predictions.ts';
 import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, stageTiming } from '../staged-world.ts';
@@ -29,12 +28,7 @@ const bootMs = 1500;
 /** The answer of `/safe-to-stop`, from the acting leader's view. */
 function maySafelyStop(world: World, { id: peer }: SimNode): boolean {
   const leader = acting(world);
-  if (leader === null) return false;
-  const { leaseMs } = leader.timing;
-  const now = { self: leader.id, leaseMs, nowMs: leader.now().monoMs };
-  return (
-    whyUnsafe({ ...quorumWithout(peer, consensusStatusOf(leader), now), held: [] }).length === 0
-  );
+  return leader !== null && objectionsOf(leader, peer).length === 0;
 }
 
 function restart(world: World, node: SimNode): void {

@@ -15,6 +15,7 @@ import { ballotScenarios } from './ballot.ts';
 import { certificateScenarios } from './certificate.ts';
 import { lessonScenarios } from './lesson.ts';
 import { operationScenarios } from './operation.ts';
+import { predictionScenarios } from './prediction.ts';
 import { roleScenarios } from './role.ts';
 import type { Scenario } from './setup.ts';
 import {
@@ -229,6 +230,7 @@ export const scenarios: readonly Scenario[] = [
   ...backupScenarios,
   ...lessonScenarios,
   ...slowLinkScenarios,
+  ...predictionScenarios,
 ];
 
 function runScenario({ name, play }: Scenario): ScenarioResult {

@@ -31,11 +31,16 @@ const pinsBound = int
   .optional()
   .describe('The pins on the node whose rules match too few other nodes');
 
+const reasons = z.array(z.object({ code: text, detail: text }));
+
 export const Drain = z.object({
   name: text,
   peerId: text,
   draining: flag,
   drained: flag.describe('The node does not lead, and no pin depends on its copies'),
+  reasons: reasons
+    .optional()
+    .describe('Why its machine should not stop now, even if it is drained'),
   leads: flag,
   owner: text.nullable(),
   reason: text.nullable(),
@@ -58,7 +63,7 @@ export const SafeToStop = z.object({
   safe: flag,
   /** After a request for the stop reservation: whether this node has it. A non-voter needs none. */
   reserved: flag.optional(),
-  reasons: z.array(z.object({ code: text, detail: text })),
+  reasons,
   /** Pins that are below their minimum during the stop, since their rules allow no other node. */
   pinsBound,
 });
@@ -81,6 +86,11 @@ export const LossOutcome = z.object({
   pinsStayingBelowMin: int,
   /** What the repairs would copy. */
   bytesToCopy: number,
+  daemonsLost: texts.optional().describe('The types of daemon that would serve on no member'),
+  evidenceAgeMs: int
+    .nullable()
+    .optional()
+    .describe("The age of the leader's word on the voters; null if this node has none"),
   /** What makes this answer less certain. */
   notes: texts,
 });

@@ -35,6 +35,10 @@ export const Election = z.object({
   learners: z.array(Voter),
   quorum: int,
   failureTolerance: int,
+  evidenceAgeMs: int
+    .nullable()
+    .optional()
+    .describe("The age of the leader's word on the voters; null if this node has none"),
 });
 
 /** A former member. A failed node is still a member. */

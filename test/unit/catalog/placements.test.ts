@@ -5,6 +5,7 @@ import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
 import type { NodeState } from '../../../src/catalog/placements.ts';
 import { queries } from '../../../src/catalog/queries.ts';
+import { neededAmong, placementsOfPeer } from '../../../src/catalog/query-placements.ts';
 import { ask } from './ask.ts';
 import { allocate, cidOf, createBench, pin } from './log-writer.ts';
 
@@ -119,9 +120,18 @@ test('a rule is kept when the labels change, and counts as a placement of its ow
     stuck: 1,
     bound: 1,
   });
-  const stop = { peer: 'p1', others: outage.takers, vouching: running, except: [] };
-  expect(ask(db, 'placements.atRisk', stop)).toEqual({ count: 2 });
-  expect(ask(db, 'placements.atRisk', { ...stop, isDraining: true })).toEqual({ count: 3 });
+  const neededOf = (isDraining: boolean, except: string[] = []) =>
+    placementsOfPeer(db, { peer: 'p1', except }).flatMap((group) => {
+      const others = group.peers.filter((peer) => running.includes(peer)).length;
+      const isShort = others < neededAmong(group, outage.takers, isDraining);
+      return isShort ? Array.from({ length: group.pins }, () => group.min) : [];
+    });
+  expect([neededOf(false).length, neededOf(true).length]).toEqual([2, 3]);
+  const cids = db
+    .prepare('SELECT cid FROM pins')
+    .all()
+    .map(({ cid }) => String(cid));
+  expect(neededOf(true, cids)).toEqual([]);
   expect(ask(db, 'placements.bound', { peer: 'p1', others: outage.takers })).toEqual({ count: 1 });
   const other = fivePins();
   other.catalog.restore([...catalog.dump()]);

@@ -244,7 +244,7 @@ test('no page reads a whole table', () => {
     'placements.survey': [{ nodeStates: [] }],
     'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
     'placements.unsettled': [{ nodeStates: [] }],
-    'placements.atRisk': [{ peer: 'p', others: [], vouching: [], except: [] }],
+    'placements.ofPeer': [{ peer: 'p', except: [] }],
     'placements.absent': [{ members: [] }],
     'placements.bound': [{ peer: 'p', others: [] }],
     'placements.movable': [{ levels: [], bytesMin: 0 }],

@@ -2,11 +2,13 @@
 import { expect, test } from 'vitest';
 import type { Node } from '../../../src/node/node.ts';
 import { createOperations, type OperationsDeps } from '../../../src/operations/operations.ts';
+import type { Service } from '../../../src/prediction/facts.ts';
 import { encodeNodeMessage } from '../../../src/wire/node-message.ts';
+import { factsOf, lotusOn } from '../prediction/given-facts.ts';
 
 /** A node without a leader, and how many pins name it in its own copy of the catalog. */
 function alone(votes: boolean, over: object = {}) {
-  const state = { adding: 0, allocated: 0, copies: 0 };
+  const state = { adding: 0, allocated: 0, copies: 0, services: [] as Service[] };
   const left: string[] = [];
   const node = {
     self: 'w2',
@@ -21,12 +23,10 @@ function alone(votes: boolean, over: object = {}) {
   } as unknown as Node;
   const operations = createOperations({
     node,
-    config: { timing: { leaseMs: 1000 } },
     adding: () => state.adding,
     replication: () => ({ holdsCopies: async () => state.copies > 0 }),
     onLeft: async () => void left.push('left'),
-    cuts: () => [],
-    isBehind: () => false,
+    facts: () => factsOf(['m1'], {}, { services: state.services }),
   } as unknown as OperationsDeps);
   return { state, left, operations };
 }
@@ -53,6 +53,15 @@ test('so does one that holds copies, though no pin names it', async () => {
   const { state, operations } = alone(false);
   state.copies = 1;
   expect(await operations.safeToStop(null)).toMatchObject({ safe: false });
+});
+
+test('the last synced Lotus keeps its machine from stopping, but not its agent', async () => {
+  const { state, operations } = alone(false);
+  state.services = [lotusOn('w2', 'serves'), lotusOn('m1', 'down')];
+  const reasons = [{ code: 'last-daemon', detail: "it has the fleet's last synced Lotus" }];
+  expect(await operations.safeToStop(null)).toMatchObject({ safe: false, reasons });
+  expect(await operations.safeToStop(null, 'agent')).toMatchObject({ safe: true });
+  await expect(operations.leave({ owner: 'op', force: false })).rejects.toThrow('synced Lotus');
 });
 
 test('who asked to leave has left only when a committed configuration is without it', async () => {
@@ -101,18 +110,16 @@ test('what relies on a draining node is unknown without a leader or a report', a
   const drains = [{ peer: 'w1', owner: 'me', reason: '', sinceMs: 0 }];
   const { drainState } = createOperations({
     node,
-    config: { timing: { leaseMs: 1000 } },
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }) },
     maintenanceState: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
-    cuts: () => [],
-    isBehind: () => false,
+    facts: () => factsOf(['m1']),
   } as unknown as OperationsDeps);
   const unknown = { draining: true, drained: false, pinsAtRisk: null };
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: null });
   acting = true;
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: 4 });
-  held = [{ cid: 'a', min: 2, verifiedElsewhere: 1 }];
+  held = [{ cid: 'a', pins: 1, min: 2, holders: ['w1', 'm1'] }];
   expect(await drainState('w1')).toMatchObject({ drained: false, pinsAtRisk: 1, allocated: 4 });
   held = [];
   expect(await drainState('w1')).toMatchObject({ drained: true, pinsAtRisk: 0, allocated: 4 });
@@ -141,22 +148,19 @@ function leaderOfThree() {
       },
     },
   } as unknown as Node;
-  const copies = (peer: string) =>
-    members.filter(({ peerId }) => peerId !== 'm1' && peerId !== peer).length;
+  const holders = () => members.map(({ peerId }) => peerId).filter((peer) => peer !== 'm1');
   createOperations({
     node,
-    config: { timing: { leaseMs: 1000 } },
     event: () => undefined,
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 },
     maintenanceState: { read: async () => ({ drains: [], stopping: null }) },
     replication: () => ({
-      holding: async (peer: string) => ({
-        held: [{ cid: 'a', min: 2, verifiedElsewhere: copies(peer) }],
+      holding: async () => ({
+        held: [{ cid: 'a', pins: 1, min: 2, holders: holders() }],
         allocated: 1,
       }),
     }),
-    cuts: () => [],
-    isBehind: () => false,
+    facts: () => factsOf(['m1']),
   } as unknown as OperationsDeps);
   const ask = async (peer: string, force?: boolean) =>
     served.get('leave')?.(peer, encodeNodeMessage({ by: 'op', force }));

@@ -1,16 +1,17 @@
 /** Who gets the turn to stop, and for how long: by the clock of whoever judges it. */
 import { expect, test } from 'vitest';
 import type { StopReservationRow } from '../../../src/catalog/query-operations.ts';
-import type { Status } from '../../../src/consensus/api.ts';
 import type { Node } from '../../../src/node/node.ts';
 import {
   createReservationClock,
   createSafety,
   type SafetyDeps,
 } from '../../../src/operations/safe-to-stop.ts';
+import type { Facts } from '../../../src/prediction/facts.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../../src/wire/node-message.ts';
 import { type SafetyQuestion, safetyAnswerSchema } from '../../../src/wire/operation-message.ts';
 import { paceOf } from '../node/membership/proposal-limiter.ts';
+import { factsOf } from '../prediction/given-facts.ts';
 
 test('a turn counts from when it was first seen, for its time and a grace', () => {
   let nowMs = 5000;
@@ -29,10 +30,7 @@ test('a turn counts from when it was first seen, for its time and a grace', () =
 });
 
 interface Cluster {
-  readonly voters: readonly string[];
-  /** What the leader has heard of the others. */
-  readonly progress: readonly Partial<Status['progress'][number]>[];
-  readonly behind?: string;
+  readonly facts: Facts;
   /** An edit lands on the asking node alone, just before its reservation. */
   readonly isEdited?: boolean;
   readonly reservation?: StopReservationRow | null;
@@ -41,7 +39,7 @@ interface Cluster {
 
 /** A leader, alone in voting unless told otherwise, asked by the others. */
 function leader(cluster: Partial<Cluster> = {}) {
-  const { voters = ['m1'], progress = [], behind, isEdited = false } = cluster;
+  const { facts = factsOf(['m1']), isEdited = false } = cluster;
   const { reservation = null, guest = null } = cluster;
   const { pace, pass } = paceOf();
   const proposed: string[] = [];
@@ -57,9 +55,7 @@ function leader(cluster: Partial<Cluster> = {}) {
       mayAct: () => ({}),
       status: () => ({
         term: 1,
-        progress,
-        commitIndex: 0,
-        configuration: { members, voters, outgoing: null },
+        configuration: { members, ...facts.halves },
       }),
     },
     peers: {
@@ -71,15 +67,16 @@ function leader(cluster: Partial<Cluster> = {}) {
   };
   createSafety({
     node: node as unknown as Node,
-    leaseMs: 1000,
     nowMs: () => 0,
     reservation: async () => reservation,
     guest: () => guest,
-    cuts: () => [],
-    isBehind: (peer) => peer === behind,
+    facts: () => facts,
     appliedIndex: () => 0,
     sealStop: async () => isEdited,
-    holding: async () => ({ held: [], allocated: 0, moreAtRisk: isEdited ? proposed.length : 0 }),
+    holding: async (peer) => {
+      const held = isEdited ? proposed.map(() => ({ pins: 1, min: 1, holders: [peer] })) : [];
+      return { peer, held, allocated: 0 };
+    },
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');
       return { ok: true, index: 1, version: 1, value: null };
@@ -92,25 +89,8 @@ function leader(cluster: Partial<Cluster> = {}) {
   return { proposed, ask, reserve: (peer: string) => ask(peer, 1000), pass };
 }
 
-test('a voter that answers and writes nothing is no part of the quorum that stays', async () => {
-  const voters = ['m1', 'x1', 'x2'];
-  const heard = { match: 0, lastAckMs: 0, steadySinceMs: -10_000 };
-  const codesWhen = async (cannotLead: string | null) => {
-    const x2 = { ...heard, peer: 'x2', cannotLead };
-    const progress = [{ ...heard, peer: 'x1', cannotLead: null }, x2];
-    const { reasons } = await leader({ voters, progress }).ask('x1');
-    return reasons.map(({ code }) => code);
-  };
-  expect(await codesWhen(null)).toEqual([]);
-  expect(await codesWhen('draining')).toEqual([]);
-  for (const word of ['store-failed', 'corrupt', 'store-not-writable'])
-    expect(await codesWhen(word)).toEqual(['quorum']);
-});
-
-test('a voter that reports an old log may stop, but does not count for the stop of another', async () => {
-  const heard = { match: 0, lastAckMs: 0, steadySinceMs: -10_000, cannotLead: null };
-  const progress = ['x1', 'x2'].map((peer) => ({ ...heard, peer }));
-  const { ask } = leader({ voters: ['m1', 'x1', 'x2'], progress, behind: 'x2' });
+test('a voter that does not count may stop, but no other may stop beside it', async () => {
+  const { ask } = leader({ facts: factsOf(['m1', 'x1', 'x2'], { x2: { vote: 'none' } }) });
   expect((await ask('x1')).reasons).toMatchObject([{ code: 'quorum' }]);
   expect((await ask('x2')).reasons).toEqual([]);
 });
@@ -155,7 +135,7 @@ test('a member that asks for the turn all the time fills no log, and gets it lat
 });
 
 test('a reserved yes also covers the edits between the answer and the reservation', async () => {
-  const answer = await leader({ voters: ['m1'], progress: [], isEdited: true }).reserve('x1');
+  const answer = await leader({ isEdited: true }).reserve('x1');
   expect(answer.reasons).toMatchObject([{ code: 'pins' }]);
   expect(answer.reserved).toBeFalsy();
 });

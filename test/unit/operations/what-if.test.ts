@@ -2,9 +2,11 @@ import { expect, test } from 'vitest';
 import type { QueryName } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createWhatIf, type WhatIfDeps } from '../../../src/operations/what-if.ts';
+import type { Facts } from '../../../src/prediction/facts.ts';
 import { adoptionState, takeOver } from '../../../src/wire/adoption-rows.ts';
 import { type Role, rankOf, rightsOf } from '../../../src/wire/member.ts';
 import { monitoringRowOf } from '../../../src/wire/monitoring-rows.ts';
+import { factsOf, lotusOn } from '../prediction/given-facts.ts';
 import { createPinCatalog, pinRecord } from '../replication/pin-catalog.ts';
 
 const roles: Record<string, Role> = { m: 'master', w: 'worker', x: 'witness', l: 'leecher' };
@@ -15,8 +17,10 @@ interface Setting {
   readonly down?: string;
   readonly draining?: string;
   readonly full?: string;
-  /** For each voter, the voters to which it has no link. */
-  readonly unlinked?: Readonly<Record<string, readonly string[]>>;
+  readonly facts?: Partial<Facts>;
+  readonly isLeaderless?: boolean;
+  /** The holders that are far behind in the busy name `home`, whose state is the first pin. */
+  readonly lagging?: string[];
   /** The values of reserved rows, by their keys. */
   readonly rows?: Readonly<Record<string, object>>;
   readonly unknown?: readonly { node: string; peerId: string; cause: string }[];
@@ -39,20 +43,28 @@ function start(setting: Setting) {
       ...rights,
     };
   });
+  const states = members.map(({ name, rank, leads }) => {
+    return [
+      name,
+      { rank, leads, isFit: name !== draining, ...(name === down && { vote: 'none' }) },
+    ];
+  });
+  const facts = factsOf(voters, Object.fromEntries(states), setting.facts);
+  const heads = [{ name: 'home', pin: pins[0], states: pins.slice(0, 1) }];
   const catalog = createPinCatalog(pins);
   const rowAt = (key = '') => setting.rows?.[key] && { key, value: setting.rows[key], version: 1 };
   const query = async (name: QueryName, args: { key?: string }) => ({
     value:
       name === 'index.get'
         ? (rowAt(args.key) ?? null)
-        : await catalog.query(name, { ...args, limit: 2 } as never),
+        : name === 'names.heads'
+          ? heads
+          : await catalog.query(name, { ...args, limit: 2 } as never),
   });
   const storedOn = (peer: string) =>
     pins.reduce((sum, pin) => sum + Number(pin.allocation.peers.includes(peer) && pin.bytes), 0);
   const deps = {
     node: {
-      directory: { configuration: () => ({ members, voters, outgoing: null }) },
-      leadership: { view: () => ({ leader: 'm1' }) },
       stores: { catalog: { query } },
     },
     health: {
@@ -61,18 +73,21 @@ function start(setting: Setting) {
         score: 100,
         flapsForMs: 0,
         record: {
-          unlinked: setting.unlinked?.[peer],
           figures: { bytes_free: peer === full ? 0 : 1e9, bytes_stored: storedOn(peer) },
         },
       }),
     },
-    votes: (peer: string) => peer !== down,
+    view: { facts: () => facts, evidenceAgeMs: () => (setting.isLeaderless ? null : 0) },
     isDraining: (peer: string) => peer === draining,
     isPaused: () => false,
     members: async () => members,
     rebalances: () => true,
     replication: () => ({ unknown: setting.unknown ?? [] }),
-    gaps: async () => ({ pins: setting.gaps ?? [], next: null }),
+    gaps: async () => ({
+      pins: setting.gaps ?? [],
+      next: null,
+      names: setting.lagging && [{ name: 'home', peers: setting.lagging }],
+    }),
   } as unknown as WhatIfDeps;
   return createWhatIf(deps);
 }
@@ -99,10 +114,20 @@ test.each<[string, Setting, object]>([
 });
 
 test('a cut link is named, unless one of its ends is lost', async () => {
-  const setting = { voters: ['m1', 'm2', 'w1'], unlinked: { w1: ['m2'] } };
+  const setting: Setting = { voters: ['m1', 'm2', 'w1'], facts: { cuts: [['w1', 'm2']] } };
   const notes = ['m2 and w1 have no link to each other'];
   expect(await whatIf('m1', setting)).toMatchObject({ quorum: false, notes });
   expect(await whatIf('w1', setting)).toMatchObject({ quorum: true, notes: [] });
+});
+
+test('a daemon that would serve nowhere is named, and so is the lack of a leader', async () => {
+  const facts = { services: [lotusOn('w1', 'serves'), lotusOn('w2', 'down')] };
+  expect(await whatIf('w1', { facts })).toMatchObject({ daemonsLost: ['lotus'], notes: [] });
+  expect(await whatIf('w2', { facts, isLeaderless: true })).toMatchObject({
+    daemonsLost: [],
+    evidenceAgeMs: null,
+    notes: [expect.stringContaining('unknown')],
+  });
 });
 
 const pins = [
@@ -135,6 +160,7 @@ test('an unknown name or zone is refused, and a client that is gone ends the wor
 
 test.each<[string, Setting]>([
   ['is incomplete', { gaps: [{ cid: 'a', peers: ['w2'] }] }],
+  ['is far behind the edits of its name', { lagging: ['w2'] }],
   [
     'is on a node whose store is down',
     { unknown: [{ node: 'w2', peerId: 'w2', cause: 'store-down' }] },

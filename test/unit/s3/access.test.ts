@@ -8,7 +8,7 @@ import { readBucketPolicy } from '../../../src/s3/policy-document.ts';
 
 const record = { settings: {} } as NameRecord;
 const latest = async (): Promise<NameRecord> => record;
-const forPhotos = { scope: 'write', only: 'photos' } as const;
+const forPhotos = { id: 'k1', scope: 'write', only: 'photos' } as const;
 
 test('a key for one bucket reads no other', async () => {
   expect(await bucketOf({ latest }, forPhotos, 'photos')).toBe(record);
@@ -18,19 +18,21 @@ test('a key for one bucket reads no other', async () => {
 test('a writer needs the bucket and the scope', () => {
   expect(() => checkWriter(forPhotos, 'photos')).not.toThrow();
   expect(() => checkWriter(forPhotos, 'taxes')).toThrow('only the bucket photos');
-  expect(() => checkWriter({ scope: 'read', only: null }, 'photos')).toThrow(/scope|write/);
+  expect(() => checkWriter({ id: 'k2', scope: 'read', only: null }, 'photos')).toThrow(
+    /scope|write/,
+  );
 });
 
 test.each(['acl', 'policy', 'uploads'])('a request for ?%s needs a signature', (selector) => {
   const query = new URLSearchParams(selector);
   const request = { method: 'GET', bucket: 'photos', key: '', query, headers: new Map() };
-  expect(() => publicOperationOf(request as S3Request)).toThrow('not signed');
+  expect(() => publicOperationOf(request as unknown as S3Request)).toThrow('not signed');
 });
 
 test("an unsigned request for a bucket's location is checked with the policy", () => {
   const query = new URLSearchParams('location');
   const request = { method: 'GET', bucket: 'photos', key: '', query, headers: new Map() };
-  expect(publicOperationOf(request as S3Request).action).toBe('GetBucketLocation');
+  expect(publicOperationOf(request as unknown as S3Request).action).toBe('GetBucketLocation');
 });
 
 test.each([

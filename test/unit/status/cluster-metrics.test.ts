@@ -21,6 +21,7 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
     voting: () => ({
       consensus: { ...log, configuration, cannotLeadReason: null, progress: [] },
       directory: { self: 'a', configuration: () => configuration, nameOf: (id: string) => id },
+      isDraining: () => false,
       healthOf: (id: string) => ({ state: stateOf(id), record: null }),
       clashes: { own: () => null, clashes: () => false, isReported: () => false },
       strays: [],

@@ -30,7 +30,13 @@ function viewOf(
       view: () => ({ leader: 'b', term: 2, since: null, reason: null }),
     },
     replica: {
-      status: () => ({ configuration, state: 'follower', cannotLeadReason: null, ...status() }),
+      status: () => ({
+        configuration,
+        state: 'follower',
+        cannotLeadReason: null,
+        progress: [],
+        ...status(),
+      }),
       staleMs: () => status().copyMs,
       mayAct: () => null,
     },
@@ -43,7 +49,16 @@ function viewOf(
       return { state: 'alive', record: { reasons: code ? [{ code }] : [] }, recordAgeMs: 0 };
     },
   };
-  const deps = { health, metrics, statusUrl: () => null, holdsContent: () => contentRuns };
+  const clock = { now: () => ({ monoMs: 0 }) };
+  const config = { timing: { leaseMs: 1000 } };
+  const deps = {
+    clock,
+    config,
+    health,
+    metrics,
+    statusUrl: () => null,
+    holdsContent: () => contentRuns,
+  };
   return createNodeView(node, deps as unknown as NodeViewDeps);
 }
 

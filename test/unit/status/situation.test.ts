@@ -32,7 +32,7 @@ async function shownAt(reports: readonly (number | null)[], storedMiB: number): 
       paused: null,
       trust: { own: () => ({ claims: { nbf: 0 } }) },
       clocks: { majorityAheadMs: () => null, differences: () => [] },
-      consensus: { configuration: { voters: [] } },
+      consensus: { configuration: { voters: [], outgoing: null }, progress: [], leader: null },
       directory: { configuration: () => ({ members: page.members }) },
       healthOf: () => ({ state: 'alive', record: { figures, daemons: [], reasons: [] } }),
     };

@@ -15,7 +15,7 @@ test('two machines with one key raise the alarm, whichever of them spoke last', 
       record: { daemons: [], reasons: newest.map((code) => ({ code })) },
     }),
     clashes: { own: () => null, clashes: () => false, isReported: () => said },
-    draining: new Set(),
+    isDraining: () => false,
   } as unknown as StatusInput;
   const alarms = () => memberRow(input, { peerId: 'p', name: 'p' } as Certificate).alarms;
   expect(alarms()).toEqual([]);

@@ -61,6 +61,8 @@ function withFiles(change: Partial<FileFacts>): Component {
 /** Every way to get exactly one reason out of the facts. */
 const alone: [ReasonCode, () => Component][] = [
   ['store-not-writable', () => agentComponent({ ...fineAgent, storeWritable: false })],
+  ['disk-stalled', () => agentComponent({ ...fineAgent, diskTrouble: 'it has hung' })],
+  ['packets-lost', () => meshComponent(fineMesh, { code: 'packets-lost', detail: 'to b' })],
   ['event-loop-slow', () => agentComponent({ ...fineAgent, loopLagMs: 250 })],
   ['event-loop-stalled', () => agentComponent({ ...fineAgent, loopLagMs: 1000 })],
   ['content-failed', () => agentComponent({ ...fineAgent, contentFailed: true })],

@@ -1,7 +1,7 @@
 /** What the leader says about a name that is edited faster than its holders report. */
 import { describe, expect, test } from 'vitest';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { atRisk } from '../../../../src/replication/plan/safety.ts';
+import { atRiskWithout } from '../../../../src/prediction/outcome.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startLeader } from './test-leader.ts';
@@ -28,7 +28,11 @@ function setUp(policy: Partial<PinRecord> = {}) {
     const reply = leader.ask('stopImpact', { peer, waitMs: 5000 });
     write();
     const { held, unproved, namesAlone } = reply() ?? {};
-    return { atRisk: held && atRisk(held).map(({ name }) => name), unproved, namesAlone };
+    return {
+      atRisk: held && atRiskWithout(peer, held).map(({ name }) => name),
+      unproved,
+      namesAlone,
+    };
   }
   function offer(version = edit()) {
     leader.node('c').lastStates = [{ cid: 'old', name: 'home', version }];
@@ -159,4 +163,17 @@ describe('a last state', () => {
     write();
     expect(node('c').released).toEqual(released);
   });
+});
+
+test('the gaps name a holder of a busy name once it is far behind', () => {
+  const leader = setUp();
+  function lagging() {
+    const reply = leader.ask('gaps', { after: null });
+    leader.write(1000);
+    return reply()?.names;
+  }
+  expect(lagging()).toEqual([{ name: 'home', peers: [] }]);
+  leader.inStep.delete('b');
+  leader.node('b').holdings = [];
+  expect(lagging()).toEqual([{ name: 'home', peers: ['b'] }]);
 });

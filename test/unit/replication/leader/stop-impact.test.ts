@@ -1,6 +1,6 @@
 /** What would be missed if a node stopped: as many copies as the others can hold are enough. */
 import { expect, test } from 'vitest';
-import { atRisk } from '../../../../src/replication/plan/safety.ts';
+import { atRiskWithout, pinsOf } from '../../../../src/prediction/outcome.ts';
 import type { Role } from '../../../../src/wire/member.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
@@ -15,7 +15,7 @@ function ask(leader: Leader, peer: string) {
     const impact = reply();
     if (impact === undefined) return 'waiting';
     if (impact.unproved) return 'unproved';
-    return impact.held && atRisk(impact.held).length + (impact.moreAtRisk ?? 0);
+    return impact.held && pinsOf(atRiskWithout(peer, impact.held));
   };
 }
 

@@ -1,35 +1,6 @@
 /** Only voters that take part in decisions are worth something when others are lost. */
 import { expect, test } from 'vitest';
-import {
-  canVote,
-  failureTolerance,
-  possibleLeaders,
-  type Voter,
-} from '../../../src/health/failure-tolerance.ts';
-
-const sound: Voter = {
-  state: 'alive',
-  reported: [null],
-  alarms: [],
-  strayed: false,
-  refusal: null,
-};
-
-test('who is alive and can not vote does not count', () => {
-  expect(canVote(sound)).toBe(true);
-  expect(canVote({ ...sound, reported: ['draining', 'disk-low'] })).toBe(true);
-  expect(canVote({ ...sound, refusal: 'certificate-missing' })).toBe(true);
-  const out: Partial<Voter>[] = [
-    { state: 'suspect' },
-    { state: 'left' },
-    { alarms: ['identity-clash'] },
-    { strayed: true },
-    { refusal: 'certificate-revoked' },
-    { refusal: 'certificate-expired' },
-    ...['corrupt', 'store-failed', 'store-not-writable'].map((word) => ({ reported: [word] })),
-  ];
-  for (const change of out) expect(canVote({ ...sound, ...change })).toBe(false);
-});
+import { failureTolerance, possibleLeaders } from '../../../src/prediction/electorate.ts';
 
 test('as many may be lost as both halves of a change can spare', () => {
   const without =

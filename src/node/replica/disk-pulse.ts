@@ -1,0 +1,81 @@
+/**
+ * Syncs a small file beside the log now and then. A resting node writes nothing else, so a disk
+ * that hangs or fails would show only when the next write needs it.
+ */
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { systemCode } from '../../base/error.ts';
+
+/** All times are counted in calls of `tick`, so that a stall of this process blames no disk. */
+const periodTicks = 10;
+const hangTicks = 10;
+const failuresMax = 2;
+/** Other errors, such as a full disk or a lack of descriptors, have their own reasons. */
+const diskErrors = ['EIO', 'EROFS', 'ESTALE'];
+
+export interface DiskPulse {
+  /** Called every second. */
+  tick(): void;
+  /** What the disk does instead of completing a write, as a predicate; null if it works. */
+  trouble(): string | null;
+  /** Does not wait for a write, which may hang for ever. */
+  stop(): void;
+}
+
+export interface PulseFile {
+  write(): Promise<void>;
+  close(): void;
+}
+
+/** The file is unlinked at once, so no start or backup ever meets it. */
+export function pulseFileIn(dir: string): PulseFile {
+  const path = join(dir, 'pulse.snapshot');
+  let handle: FileHandle | null = null;
+  let count = 0;
+  return {
+    write: async () => {
+      if (handle === null) {
+        handle = await open(path, 'w', 0o600);
+        await unlink(path);
+      }
+      count += 1;
+      await handle.write(String(count), 0);
+      await handle.datasync();
+    },
+    close: () => void handle?.close().catch(() => undefined),
+  };
+}
+
+export function createDiskPulse(file: PulseFile, isNeeded: () => boolean): DiskPulse {
+  let writing: Promise<void> | null = null;
+  /** Since the last write began. */
+  let ticks = 0;
+  let failures: string[] = [];
+
+  async function write(): Promise<void> {
+    try {
+      await file.write();
+      failures = [];
+    } catch (thrown) {
+      const code = systemCode(thrown);
+      failures = diskErrors.includes(code) ? [code, ...failures].slice(0, failuresMax) : [];
+    }
+    writing = null;
+  }
+
+  return {
+    tick: () => {
+      ticks += 1;
+      const isDue = ticks >= periodTicks || failures.length > 0;
+      if (writing !== null || !isDue) return;
+      ticks = 0;
+      if (isNeeded()) writing = write();
+      else failures = [];
+    },
+    trouble: () => {
+      if (writing !== null && ticks >= hangTicks) return `has hung for over ${hangTicks} s`;
+      return failures.length === failuresMax ? `fails every write with ${failures[0]}` : null;
+    },
+    stop: () => void Promise.resolve(writing).then(file.close),
+  };
+}

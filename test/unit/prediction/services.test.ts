@@ -1,0 +1,32 @@
+/** Which daemons of a health record serve the fleet. */
+import { expect, test } from 'vitest';
+import { type ServiceEvidence, servicesOf } from '../../../src/prediction/services.ts';
+
+function statesOf(
+  type: string,
+  state: string,
+  chain?: string,
+  { isCurrent = true, mode = 'managed' } = {},
+) {
+  const record = {
+    daemons: [{ type, mode, state }],
+    chain: chain && { state: chain, genesis: 'g' },
+  } as ServiceEvidence['record'];
+  return servicesOf({ peer: 'a', isCurrent, record }).map((service) => service.state);
+}
+
+test.each<[Parameters<typeof statesOf>, string[]]>([
+  [['lotus', 'running', 'synced'], ['serves']],
+  [['lotus', 'running', 'behind'], ['returns']],
+  [['lotus', 'running'], ['returns']],
+  [['lotus', 'running', 'forked'], ['down']],
+  [['lotus', 'starting'], ['returns']],
+  [['lotus', 'stopped'], ['down']],
+  [['lotus', 'running', 'synced', { isCurrent: false }], ['down']],
+  [['lotus', 'starting', undefined, { isCurrent: false }], ['down']],
+  [['lotus', 'stopped', undefined, { mode: 'off' }], []],
+  [['ipfs_cluster_service', 'running'], ['serves']],
+  [['ipfs', 'running'], []],
+])('%j gives %j', (daemon, expected) => {
+  expect(statesOf(...daemon)).toEqual(expected);
+});
