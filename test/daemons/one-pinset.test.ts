@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { openUserPinFile } from '../../src/fleet/federation/user-pin-file.ts';
+import { openUserPinFile } from '../../src/daemons/kubo/user-pin-file.ts';
 import { userOf } from './engine-cluster.ts';
 import { startKubo, startService } from './foreign-daemons.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
@@ -88,7 +88,7 @@ test("a user's kubo pin survives an unpin that the service forgets", async () =>
   await expectRestored();
 });
 
-test("a user's kubo pin survives a pin and an unpin that the agent does not see", async () => {
+test("a user's kubo pin survives an unpin that the agent does not see, and a collection", async () => {
   const user = userOf(fleet.cluster);
   const cid = await user.ipfs(node, 'add', '-Q', '--cid-version=1', user.file(4, 1000));
   await poll(async () => openUserPinFile(fleet.cluster.node(node).data).users.has(cid)).toBe(true);
@@ -97,14 +97,18 @@ test("a user's kubo pin survives a pin and an unpin that the agent does not see"
   );
   const isPinned = async (): Promise<boolean> =>
     (await fetch(`${kubo}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' })).ok;
+  const pid = Number((await fleet.cluster.daemon(node, service))?.pid);
   await fleet.cluster.signal(node, 'SIGSTOP');
   try {
     for (const method of ['POST', 'DELETE'])
       expect((await fetch(`${url}/pins/${cid}`, { method })).status).toBe(200);
     await poll(isPinned).toBe(false);
+    // The agent restores nothing until the service answers, so the collection comes first.
+    process.kill(pid, 'SIGSTOP');
   } finally {
     await fleet.cluster.signal(node, 'SIGCONT');
   }
+  await fleet.cli(node, 'gc').finally(() => process.kill(pid, 'SIGCONT'));
   await poll(isPinned).toBe(true);
   await expectAllFiles();
 });

@@ -102,6 +102,7 @@ export function createNodeEngine(
   const kuboOptions = (): KuboOptions => ({
     engine: name,
     pinName: `${pinNamePrefix}${node.member.clusterId}`,
+    ...(name === 'ipfs-cluster' && { userPinsIn: folder.path }),
     link: kuboStarting,
   });
   const recoverPin = createPeerRecovery(deps.daemons);

@@ -19,6 +19,7 @@ import {
   shield,
   unshield,
 } from '../../daemons/kubo/kubo-pins.ts';
+import { openUserPinFile } from '../../daemons/kubo/user-pin-file.ts';
 import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
@@ -30,7 +31,6 @@ import type { EmitEvent } from '../../wire/event.ts';
 import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import { wantedOf } from './mirrored-pin.ts';
-import { openUserPinFile } from './user-pin-file.ts';
 import { createUserPins, type PinSources, type UserPins } from './user-pins.ts';
 
 const roundMs: Ms = 3000;

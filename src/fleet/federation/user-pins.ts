@@ -8,8 +8,8 @@ import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import type { KuboChange } from '../../daemons/cluster/kubo-changes.ts';
 import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
+import type { PinNote, UserPinFile } from '../../daemons/kubo/user-pin-file.ts';
 import { createLeftPins, type LeftPinSources } from './left-pins.ts';
-import type { PinNote, UserPinFile } from './user-pin-file.ts';
 
 /** The local catalog and pinset may lag this long after a start, so no note is dropped. */
 const catchUpMs: Ms = 60_000;

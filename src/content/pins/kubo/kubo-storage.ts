@@ -37,7 +37,7 @@ import { keepStored } from './keep-stored.ts';
 import { createKuboDamage, type KuboReports } from './kubo-damage.ts';
 import { createKuboPull } from './kubo-pull.ts';
 import { type Audit, auditPins } from './pin-audit.ts';
-import { wantedKeys } from './wanted-keys.ts';
+import { keysOfLostUserPins, wantedKeys } from './wanted-keys.ts';
 
 const endedMax = 1024;
 const adoptedMax = 1024;
@@ -49,7 +49,7 @@ export type KuboStorage = ReturnType<typeof openKuboStorage>;
 export function openKuboStorage(
   { kubo, ...deps }: StorageDeps & KuboReports & { readonly kubo: KuboApi },
   options: EmbeddedOptions,
-  { engine, pinName, auditMs = auditMsDefault }: KuboOptions,
+  { engine, pinName, userPinsIn, auditMs = auditMsDefault }: KuboOptions,
 ) {
   const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
   const space = createKuboSpace(kubo);
@@ -99,6 +99,7 @@ export function openKuboStorage(
     bytesFree,
     settle,
     wantedKeys: (signal) => wantedKeys(kubo, inner.table, signal),
+    lostUserKeys: (signal) => (userPinsIn ? keysOfLostUserPins(kubo, userPinsIn, signal) : []),
     audit: () => audit(async () => undefined),
     onLong: (isCollecting) => deps.onBackend({ type: 'content-collecting', isCollecting }),
     quietMs: auditMs,

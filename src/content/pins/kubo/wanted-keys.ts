@@ -1,11 +1,12 @@
 /**
- * Finds the blocks in kubo that unfinished pins need. The block table may not have them yet: a user
- * may have put them there, or kubo may have fetched a part of the DAG.
+ * Finds the blocks that a collection in kubo must spare although no pin covers them. The block
+ * table may not have them: a user may have put them there, or kubo may have fetched part of a DAG.
  */
 
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../../base/brand.ts';
 import { asAgentError } from '../../../base/error.ts';
+import { openUserPinFile } from '../../../daemons/kubo/user-pin-file.ts';
 import { pagesAfter } from '../../../system/pages.ts';
 import { pinPageMax } from '../../api.ts';
 import { type BlockKey, blockKey, matchesKey, rawCode, wantedCid } from '../../formats/cid-text.ts';
@@ -24,13 +25,14 @@ function validLinks(cid: CID, bytes: Uint8Array): DagLink[] {
   }
 }
 
-export async function* wantedKeys(
+/** The blocks below these roots, as far as kubo has them. */
+async function* keysBelow(
   kubo: KuboApi,
-  table: Pick<PinTable, 'unfinished'>,
+  pages: Iterable<readonly CidText[]>,
   signal: AbortSignal,
 ): AsyncGenerator<BlockKey[]> {
   const keys: BlockKey[] = [];
-  for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pinPageMax))) {
+  for (const page of pages) {
     for (const root of page.flatMap((cid) => wantedCid(cid) ?? [])) {
       const walk = createDagWalk(root);
       try {
@@ -48,4 +50,24 @@ export async function* wantedKeys(
     }
   }
   yield keys;
+}
+
+export function wantedKeys(
+  kubo: KuboApi,
+  table: Pick<PinTable, 'unfinished'>,
+  signal: AbortSignal,
+): AsyncGenerator<BlockKey[]> {
+  const pages = pagesAfter<CidText>((after) => table.unfinished(after, pinPageMax));
+  return keysBelow(kubo, pages, signal);
+}
+
+/** ipfs-cluster removes users' pins too, and the agent needs seconds to make them again. */
+export async function* keysOfLostUserPins(
+  kubo: KuboApi,
+  dataFolder: string,
+  signal: AbortSignal,
+): AsyncGenerator<BlockKey[]> {
+  const lost = new Set(openUserPinFile(dataFolder).users.keys());
+  if (lost.size > 0) await kubo.eachPin((cid) => lost.delete(cid));
+  if (lost.size > 0) yield* keysBelow(kubo, [[...lost]], signal);
 }

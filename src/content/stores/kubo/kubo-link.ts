@@ -24,6 +24,8 @@ export interface KuboOptions {
   readonly engine: ContentEngine['name'];
   /** The name of this cluster's pins in kubo. */
   readonly pinName: string;
+  /** The data folder with the notes of users' pins, where ipfs-cluster may remove those. */
+  readonly userPinsIn?: string;
   readonly link: KuboLink;
   /** The least time between two comparisons of kubo's pins with the pin table. @default 10_000 */
   readonly auditMs?: number;

@@ -46,6 +46,8 @@ export interface SweeperDeps {
   readonly settle: () => Promise<void>;
   /** The blocks in kubo that unfinished pins need. */
   readonly wantedKeys: (signal: AbortSignal) => KeyPages;
+  /** The blocks of users' pins that ipfs-cluster has just removed. */
+  readonly lostUserKeys: (signal: AbortSignal) => KeyPages;
   /** Requeues the copies whose pins have vanished. */
   readonly audit: () => Promise<unknown>;
   /** Reports that a collection has become long, and then its end. */
@@ -113,7 +115,9 @@ export function createKuboSweeper(deps: SweeperDeps) {
     await deps.settle();
     obstacle = await kubo.pinningCommand(0);
     if (obstacle !== null) return false;
-    await holds.during([[...sweep.used]], () => collectInKubo(signal));
+    await holds.during(deps.lostUserKeys(signal), () =>
+      holds.during([[...sweep.used]], () => collectInKubo(signal)),
+    );
     return true;
   }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { KuboChange } from '../../../../src/daemons/cluster/kubo-changes.ts';
 import type { KuboPin } from '../../../../src/daemons/kubo/kubo-pins.ts';
-import { openUserPinFile } from '../../../../src/fleet/federation/user-pin-file.ts';
+import { openUserPinFile } from '../../../../src/daemons/kubo/user-pin-file.ts';
 import { createUserPins, type PinSources } from '../../../../src/fleet/federation/user-pins.ts';
 
 let folder: string;

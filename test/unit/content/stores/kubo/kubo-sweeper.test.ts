@@ -41,6 +41,7 @@ function sweeperOf({
     bytesFree: () => bytesFree,
     settle: async () => steps.push('settle'),
     wantedKeys: () => [['wanted']],
+    lostUserKeys: () => [['users']],
     audit: async () => steps.push('audit'),
     onLong: () => undefined,
     quietMs: 10_000,
@@ -64,7 +65,14 @@ test('a collection waits for a running write, and holds the blocks that it has u
   sweeper.used('late');
   write.resolve();
   expect(await outcomeOf(swept)).toBe(true);
-  expect(steps).toEqual(['rebuild with wanted', 'audit', 'settle', 'hold late', 'collect']);
+  expect(steps).toEqual([
+    'rebuild with wanted',
+    'audit',
+    'settle',
+    'hold users',
+    'hold late',
+    'collect',
+  ]);
 });
 
 test.each([
