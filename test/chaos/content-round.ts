@@ -23,6 +23,7 @@ import type { EndRecord } from './acting.ts';
 import { judgeLeaders } from './checker.ts';
 import { machineMs } from './cluster.ts';
 import { createFolders, type Folder } from './content-folders.ts';
+import { createPredictions } from './predictions.ts';
 import type { Round, RoundResult } from './round.ts';
 import { sh } from './shell.ts';
 
@@ -299,6 +300,7 @@ async function drain(): Promise<void> {
   await whileStopped(name, async () => {
     say(`${name} is drained, and taken away`);
     count(faults, 'drained and taken away');
+    count(predictions.counts, 'drain');
     checkCopiesWithout(name, [['the name', { blocks: written, min: minUsual }], ...held]);
     if (engines[name] === 'embedded')
       rmSync(join(cluster.node(name).data, 'content'), { recursive: true, maxRetries: 10 });
@@ -325,14 +327,52 @@ async function act(): Promise<void> {
   else await editFile();
 }
 
+/** Kills these agents, and returns what starts them again. */
+async function takeAway(some: readonly Name[]): Promise<() => Promise<void>> {
+  for (const name of some) stopped.add(name);
+  const killed = some.map((name) => cluster.signal(name, 'SIGKILL'));
+  for (const name of some) ends.push({ node: name, atMs: machineMs() });
+  await Promise.all(killed);
+  return async () => {
+    for (const name of some) cluster.start(name);
+    for (const name of some) stopped.delete(name);
+  };
+}
+
 async function whileStopped(name: Name, meanwhile: () => Promise<void>): Promise<void> {
-  stopped.add(name);
-  const killed = cluster.signal(name, 'SIGKILL');
-  ends.push({ node: name, atMs: machineMs() });
-  await killed;
+  const bringBack = await takeAway([name]);
   await meanwhile();
-  cluster.start(name);
-  stopped.delete(name);
+  await bringBack();
+}
+
+/** The files that edits have written while predictions are carried out. */
+const writtenMeanwhile: CID[] = [];
+const predictions = createPredictions(
+  {
+    names,
+    troubles: [],
+    say,
+    endpoint: (name) => ({ url: cluster.node(name).url, token: cluster.token(name) }),
+    takeAway: (some) => takeAway(some as Name[]),
+    watchContent: () => {
+      const name: Stored = { blocks: [...writtenMeanwhile], min: minUsual };
+      const all: [string, Stored][] = [['the name', name], ...kept];
+      return (left) =>
+        all.flatMap(([what, one]) => (left.some((node) => isWhole(node as Name, one)) ? [] : what));
+    },
+  },
+  createPrng(round.seed + 5),
+);
+
+/** The name is edited meanwhile, so that a prediction may take its newest holders away. */
+async function predictUnderEdits(count: number): Promise<void> {
+  let isBusy = true;
+  editedState = null;
+  const editing = keepEditing(writtenMeanwhile, () => isBusy);
+  await predictions.carryOutSome(count).finally(() => {
+    isBusy = false;
+  });
+  await editing;
 }
 
 async function kill(): Promise<void> {
@@ -410,6 +450,7 @@ async function play(): Promise<number> {
     operations += 1;
   }
   await killing;
+  if (round.predictions) await predictUnderEdits(round.predictions);
   // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
   await addEverywhere(await folders.next({ hasTwoCodecs: true }));
   const base = await folders.next({ hasTwoCodecs: true, isWide: true });
@@ -438,7 +479,14 @@ for (const { name, logFile } of cluster.nodes) {
 }
 const leaders = judgeLeaders(cluster.nodes, ends);
 findings.push(...leaders.findings);
-const counts = { faults, answers, operations, acknowledged, ...leaders.counts };
+const counts = {
+  faults,
+  predictions: predictions.counts,
+  answers,
+  operations,
+  acknowledged,
+  ...leaders.counts,
+};
 const result: RoundResult = { seed: round.seed, findings, nodes: names, ...counts };
 // The round has a process namespace of its own, so its agents and kubos end with it.
 process.stdout.write(`${JSON.stringify(result)}\n`);

@@ -21,6 +21,7 @@ const hangSeconds = 420;
 /** A round of the profile `fleet` waits for rest several times. */
 const fleetHangSeconds = 900;
 const fleetSeconds = 120;
+const predictionSecondsMax = 120;
 /** That profile must cut the power of all machines once in so many minutes. */
 const minutesPerPowerCut = 6;
 
@@ -30,10 +31,13 @@ const profiles: Readonly<Record<string, Round['lossy']>> = {
   drains: null,
   distant: null,
   fleet: null,
+  rest: null,
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
   awful: { loss: 0.2, ms: 200, jitterMs: 100 },
 };
+/** The profiles whose rounds end with predictions, and how many those are. */
+const predictionsUsual: Readonly<Record<string, number>> = { fire: 4, drains: 6, fleet: 3 };
 /** Elections that a profile may have after the first minute. */
 const electionsMax: Readonly<Record<string, number>> = { lossy: 0, awful: 1 };
 
@@ -41,7 +45,7 @@ function usage(text: string): never {
   process.stderr.write(
     `chaos: ${text}\nnpm run chaos -- [--seed N] [--minutes M] [--rounds N] [--seconds N] ` +
       `[--profile ${Object.keys(profiles).join('|')}] [--plant ${plants.join('|')}] ` +
-      `[--engine ${engines.join('|')}] ` +
+      `[--engine ${engines.join('|')}] [--predictions N] ` +
       `[--bug ${productBugs.map(({ name }) => name).join('|')}] [--keep]\n`,
   );
   process.exit(2);
@@ -57,6 +61,7 @@ function options() {
         seconds: { type: 'string' },
         profile: { type: 'string', default: 'fire' },
         engine: { type: 'string' },
+        predictions: { type: 'string' },
         plant: { type: 'string' },
         bug: { type: 'string' },
         keep: { type: 'boolean', default: false },
@@ -127,7 +132,9 @@ async function play(round: Round, program: string | null): Promise<RoundResult |
     },
   );
   child = started;
-  const secondsMax = round.seconds + (round.fleet ? fleetHangSeconds : hangSeconds);
+  const predictingSeconds = (round.predictions ?? 0) * predictionSecondsMax;
+  const secondsMax =
+    round.seconds + predictingSeconds + (round.fleet ? fleetHangSeconds : hangSeconds);
   const hang = setTimeout(() => started.kill('SIGKILL'), secondsMax * 1000);
   let text = '';
   for await (const data of started.stdout) text += data;
@@ -147,7 +154,15 @@ function tidyUp(dir: string, keep: boolean): void {
 
 type Kind = Pick<
   Round,
-  'plant' | 'directed' | 'lossy' | 'isContent' | 'hasDrains' | 'isDistant' | 'fleet'
+  | 'plant'
+  | 'directed'
+  | 'lossy'
+  | 'isContent'
+  | 'hasDrains'
+  | 'isDistant'
+  | 'fleet'
+  | 'predictions'
+  | 'rests'
 >;
 
 interface Wanted {
@@ -171,6 +186,7 @@ interface Tally {
   elections: number;
   intervals: number;
   orders: number;
+  predictions: number;
   readonly faults: Map<string, number>;
   /** Commands that try the failed rounds again. */
   readonly failed: string[];
@@ -186,6 +202,7 @@ function count(tally: Tally, result: RoundResult | null): void {
   tally.elections += result.elections;
   tally.intervals += result.actingIntervals;
   tally.orders += result.orders;
+  for (const times of Object.values(result.predictions)) tally.predictions += times;
   for (const [name, times] of Object.entries(result.faults))
     tally.faults.set(name, (tally.faults.get(name) ?? 0) + times);
 }
@@ -194,7 +211,7 @@ function count(tally: Tally, result: RoundResult | null): void {
 async function playAll(options: Wanted): Promise<Tally> {
   const { seed, endMs, kind, profile, wanted } = options;
   const none = { rounds: 0, operations: 0, acknowledged: 0, elections: 0, intervals: 0, orders: 0 };
-  const tally: Tally = { ...none, faults: new Map(), failed: [], caught: null };
+  const tally: Tally = { ...none, predictions: 0, faults: new Map(), failed: [], caught: null };
   const goOn = (): boolean =>
     tally.caught === null &&
     tally.rounds < options.rounds &&
@@ -289,6 +306,12 @@ async function main(): Promise<number> {
       isContent,
       hasDrains: profile === 'drains',
       isDistant: profile === 'distant',
+      rests: profile === 'rest',
+      predictions: numberOf(
+        'predictions',
+        given.predictions,
+        plant ? 0 : (predictionsUsual[profile] ?? 0),
+      ),
       ...(isFleet && { fleet: { engine } }),
     },
     program: null,
@@ -301,7 +324,8 @@ async function main(): Promise<number> {
     `chaos ${total.rounds} rounds from seed ${seed}, ${failed.length} failed; ` +
       `${[...faults.values()].reduce((a, b) => a + b, 0)} faults of ${faults.size} kinds, ` +
       `${total.operations} operations judged, ${total.acknowledged} writes counted, ` +
-      `${total.elections} elections, ${total.intervals} acting intervals, ${total.orders} orders\n`,
+      `${total.elections} elections, ${total.intervals} acting intervals, ${total.orders} orders, ` +
+      `${total.predictions} predictions carried out\n`,
   );
   const hasPowerCuts = !isFleet || reportPowerCuts(faults, given.rounds ? 0 : minutes);
   for (const command of failed) process.stdout.write(`again: ${command}\n`);

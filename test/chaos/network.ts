@@ -30,6 +30,10 @@ export interface Network {
   loss(share: number): Promise<void>;
   /** A node's link carries so few kilobits a second. */
   thin(node: number, kilobits: number): Promise<void>;
+  /** Larger packets between this node and the others vanish, without an ICMP message. */
+  dropLarger(node: number, bytes: number): Promise<void>;
+  /** Whether packets pass the router, and neither a proxy nor the wire. */
+  readonly isRouted: boolean;
   /** No other node can dial this one, as behind a NAT. Its own connections work. */
   hide(node: number): Promise<void>;
   /** Resets the connections that other nodes have dialled to this one. */
@@ -148,6 +152,12 @@ export async function createNetwork(options: {
       await line(`tc qdisc add dev ${linkOf(node)} ${rate}`);
       await line(`tc -n ${namespaceOf(node)} qdisc add dev eth0 ${rate}`);
     },
+    dropLarger: async (node, bytes) => {
+      const match = `-m length --length ${bytes + 1}:65535`;
+      for (const end of ['-s', '-d'])
+        await line(`iptables -w -A FORWARD ${end} ${addressOf(node)} ${match} -j DROP`);
+    },
+    isRouted: options.through === 'router',
     hide: async (node) => {
       await line(`iptables -w -A FORWARD -d ${addressOf(node)} -p tcp --syn -j DROP`);
     },

@@ -6,8 +6,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { CID } from 'multiformats/cid';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
 import { until } from '../e2e/cluster.ts';
+import { storedBlocks } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts';
 import { judgeLeaders } from './checker.ts';
 import { type Clients, createClients } from './clients.ts';
@@ -20,8 +22,10 @@ import type { Engine } from './fleet/rules.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
 import type { Plant } from './plants.ts';
+import { createPredictions, type Subject, voterIncidentsOf } from './predictions.ts';
 import { createS3Clients } from './s3-clients.ts';
 import { understated } from './staleness.ts';
+import { machinesOf, nodeNamed } from './troubles.ts';
 
 export interface Round {
   readonly dir: string;
@@ -36,6 +40,10 @@ export interface Round {
   readonly fleet?: { readonly engine: Engine | null };
   /** The nodes are far apart, and use the timing of the preset `wan`. */
   readonly isDistant?: boolean;
+  /** How many predictions are carried out after the faults. */
+  readonly predictions?: number;
+  /** Three nodes rest without clients, and a prediction is carried out under each lasting fault. */
+  readonly rests?: boolean;
   /** The faults to try, and where; null: by the seed. */
   readonly directed: Directed | null;
   /** A network that is bad all the time instead of faults that come and go. */
@@ -47,6 +55,8 @@ export interface RoundResult {
   readonly findings: readonly string[];
   readonly nodes: readonly string[];
   readonly faults: Readonly<Record<string, number>>;
+  /** The predictions that were carried out, by their command. */
+  readonly predictions: Readonly<Record<string, number>>;
   readonly operations: number;
   readonly acknowledged: number;
   readonly answers: Readonly<Record<string, number>>;
@@ -74,7 +84,8 @@ const [liesMin, lieMsMax] = [4, 120_000];
 
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
-async function addContent(cluster: Cluster, node: ChaosNode): Promise<void> {
+async function addContent(cluster: Cluster, node: ChaosNode): Promise<CID[]> {
+  const cids: CID[] = [];
   for (let i = 1; i <= pins; i++) {
     const response = await fetch(`${node.url}/v1/content?name=pin-${i}&min=2&max=3`, {
       method: 'POST',
@@ -85,7 +96,35 @@ async function addContent(cluster: Cluster, node: ChaosNode): Promise<void> {
       body: Buffer.alloc(contentBytes, i),
     });
     if (response.status !== 201) throw new Error(`content: ${await response.text()}`);
+    cids.push(CID.parse(((await response.json()) as { cid: string }).cid));
   }
+  return cids;
+}
+
+/** Each file of `addContent` is one block. */
+function subjectOf({ cluster, network, cids }: World): Subject {
+  const has = (name: string, cid: CID): boolean =>
+    storedBlocks(nodeNamed(cluster, name).data, 'embedded').has(cid);
+  return {
+    ...machinesOf(cluster, network),
+    say,
+    takeAway: async (names) => {
+      const nodes = names.map((name) => nodeNamed(cluster, name));
+      await Promise.all(nodes.map(cluster.kill));
+      return async () => nodes.forEach(cluster.start);
+    },
+    watchContent: () => (names) =>
+      cids.filter((cid) => !names.some((name) => has(name, cid))).map(String),
+  };
+}
+
+/** A bad network is no reason to blame a disk or the size of packets. */
+async function expectNoVoterIncident({ cluster, finding }: Scene, endMs: number): Promise<void> {
+  const texts = new Set<string>();
+  for (; performance.now() < endMs; await wait(2000))
+    for (const page of await Promise.all(cluster.nodes.map(cluster.page)))
+      for (const text of voterIncidentsOf(page)) texts.add(text);
+  for (const text of texts) finding(`false incident: ${text}`);
 }
 
 async function leaderOf(cluster: Cluster): Promise<ChaosNode | null> {
@@ -161,7 +200,9 @@ async function burn(
 ): Promise<void> {
   const endMs = performance.now() + round.seconds * 1000;
   if (round.lossy !== null) {
-    await wait(round.seconds * 1000);
+    // At a loss of a fifth, a voter may really store nothing for seconds.
+    if (round.lossy.loss < 0.1) await expectNoVoterIncident(scene, endMs);
+    else await wait(round.seconds * 1000);
     await scene.network.heal();
     scene.network.delay(0, 0);
     return;
@@ -198,7 +239,7 @@ function judge({ cluster, clients, fileCalls, findings, settledAtMs }: Judged) {
 }
 
 async function worldOf(round: Round, prng: Prng) {
-  const plain = round.lossy !== null || round.directed !== null;
+  const plain = round.lossy !== null || round.directed !== null || round.rests === true;
   const names = plain ? (clusters[0] ?? []) : prng.pick(clusters);
   const proxied = round.lossy !== null || (!plain && !round.isDistant && prng.chance(0.2));
   const near = proxied ? 'proxies' : 'router';
@@ -215,22 +256,48 @@ async function worldOf(round: Round, prng: Prng) {
   say(`round ${round.seed}: ${names.join(', ')}; through the ${through}`);
   for (const node of cluster.nodes) cluster.start(node);
   await cluster.leader(settleMsMax);
-  await addContent(cluster, cluster.nodes[0] as ChaosNode);
+  const cids = await addContent(cluster, cluster.nodes[0] as ChaosNode);
   await createName(cluster);
   if (round.lossy !== null) {
     network.delay(round.lossy.ms, round.lossy.jitterMs);
     await network.loss(round.lossy.loss);
   } else if (proxied) network.delay(prng.range(1, 40), prng.range(0, 20));
   network.wire?.distance(prng.range(40, 150), prng.pick([0, 0.01]));
-  return { network, cluster };
+  return { network, cluster, cids };
+}
+
+type World = Awaited<ReturnType<typeof worldOf>>;
+
+async function playAtRest(round: Round): Promise<RoundResult> {
+  const prng = createPrng(round.seed);
+  const world = await worldOf(round, prng);
+  const { cluster } = world;
+  const subject = subjectOf(world);
+  const predictions = createPredictions(subject, prng.fork());
+  const findings: string[] = [];
+  for (const trouble of [...subject.troubles, null])
+    await predictions.carryOut(trouble).catch((thrown: Error) => findings.push(thrown.message));
+  await cluster.stopAll();
+  const leaders = judgeLeaders(cluster.nodes, cluster.ends);
+  return {
+    seed: round.seed,
+    findings: [...findings, ...leaders.findings, ...cluster.surprises],
+    nodes: subject.names,
+    faults: Object.fromEntries(subject.troubles.map(({ name }) => [name, 1])),
+    predictions: predictions.counts,
+    operations: 0,
+    acknowledged: 0,
+    answers: {},
+    ...leaders.counts,
+  };
 }
 
 async function play(round: Round): Promise<RoundResult> {
   const prng = createPrng(round.seed);
   const findings: string[] = [];
   const faults = new Map<string, number>();
-  mkdirSync(round.dir, { recursive: true });
-  const { network, cluster } = await worldOf(round, prng);
+  const world = await worldOf(round, prng);
+  const { network, cluster } = world;
   const settledAtMs = machineMs() + settledMs;
   const aimed: Scene['aimed'] = { at: null };
   const deps = { cluster, plant: round.plant, focus: () => aimed.at };
@@ -250,6 +317,10 @@ async function play(round: Round): Promise<RoundResult> {
   const finding = (text: string): void => void findings.push(text);
   const scene: Scene = { cluster, network, prng, leader, finding, aimed };
   await burn(round, scene, () => clients.lies() + files.lies(), faults);
+  const predictions = createPredictions(subjectOf(world), createPrng(round.seed + 5));
+  await predictions
+    .carryOutSome(round.predictions ?? 0)
+    .catch((thrown: Error) => finding(thrown.message));
   const electionsEndMs = machineMs();
   await clients.stop();
   await files.goOn().catch((thrown: Error) => findings.push(thrown.message));
@@ -275,12 +346,15 @@ async function play(round: Round): Promise<RoundResult> {
     findings,
     nodes: cluster.nodes.map(({ name }) => name),
     faults: Object.fromEntries(faults),
+    predictions: predictions.counts,
     acknowledged: writer.acknowledged.size,
     answers: Object.fromEntries([...clients.counts, ...files.counts, ...objects.counts]),
     ...judged,
   };
 }
 
-const result = await play(JSON.parse(process.argv[2] ?? '{}') as Round);
+const round = JSON.parse(process.argv[2] ?? '{}') as Round;
+mkdirSync(round.dir, { recursive: true });
+const result = await (round.rests ? playAtRest(round) : play(round));
 process.stdout.write(`${JSON.stringify(result)}\n`);
 process.exit(0);

@@ -1,12 +1,15 @@
 /** The files of a round of the profile `fleet`, each with the history of its requests. */
 import { hash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { code as rawCode } from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { sha256 } from 'multiformats/hashes/sha2';
 import type { Prng } from '../../../src/base/prng.ts';
 import { cidOfFile } from '../../e2e/folders.ts';
-import type { FileHistory, Step } from './rules.ts';
+import type { ChaosNode } from '../cluster.ts';
+import { type FileHistory, isClusterPinSince, type Step } from './rules.ts';
 
 export const chunkBytes = 1024 * 1024;
 
@@ -20,6 +23,7 @@ export interface FleetFile extends FileHistory {
   readonly steps: (Step & { readonly note: string })[];
   ownPinOn: string | null;
   sourceOn: string | null;
+  readonly unnotedOn: string[];
 }
 
 function leavesOf(data: Buffer): CID[] {
@@ -36,9 +40,30 @@ export async function createFile(prng: Prng): Promise<FleetFile> {
   const max = prng.pick([2, 3, 'everywhere'] as const);
   const cid = await cidOfFile(data);
   const blocks = [CID.parse(cid), ...leavesOf(data)];
-  return { cid, name, data, blocks, max, steps: [], ownPinOn: null, sourceOn: null };
+  return { cid, name, data, blocks, max, steps: [], ownPinOn: null, sourceOn: null, unnotedOn: [] };
 }
 
 export function record(file: FleetFile, step: Step, note: string): void {
   file.steps.push({ ...step, note: `${new Date().toISOString()} ${note}` });
+}
+
+/** The text of the agent's notes on who made which kubo pin. Empty while its disk is away. */
+export function pinNotesOf({ data }: ChaosNode): string {
+  try {
+    return readFileSync(join(data, 'daemons/kubo-pins.json'), 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+/** The agent compares kubo's pins every 3 s, unless a fault holds up a daemon. */
+const notedWithinMs = 15_000;
+
+/** After a power cut, the manual lets the agent take such a pin for a user's. */
+export function markUnnotedPins(files: readonly FleetFile[], node: ChaosNode): void {
+  const notes = pinNotesOf(node);
+  const sinceMs = Date.now() - notedWithinMs;
+  for (const { cid, steps, unnotedOn } of files)
+    if (steps.some((step) => isClusterPinSince(step, sinceMs)) && !notes.includes(cid))
+      unnotedOn.push(node.name);
 }

@@ -82,7 +82,12 @@ const configOf = (engine: Engine) => ({
 
 export type Fleet = Awaited<ReturnType<typeof createFleet>>;
 
-export async function createFleet(dir: string, engine: Engine) {
+/** `afterPowerCut` sees what a machine's disk has kept. */
+export async function createFleet(
+  dir: string,
+  engine: Engine,
+  afterPowerCut: (node: ChaosNode) => void,
+) {
   process.env.BELLWETHER_DAEMONS_DIR ??= daemonsFolder();
   const network = await createNetwork({ nodes: names.length, through: 'router' });
   const cluster = await createCluster({
@@ -131,6 +136,7 @@ export async function createFleet(dir: string, engine: Engine) {
     await killAll(machines);
     await Promise.all(machines.map(({ disk }) => disk.repair()));
     machines.forEach(logs.rewind);
+    machines.forEach(afterPowerCut);
   }
 
   function say(text: string): void {

@@ -1,8 +1,6 @@
 /** What users ask of Bellwether, ipfs-cluster and kubo. Each outcome goes into a file's history. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { ChaosNode } from '../cluster.ts';
-import { chunkBytes, type FleetFile, record } from './files.ts';
+import { chunkBytes, type FleetFile, pinNotesOf, record } from './files.ts';
 import { type Answer, type Fleet, isOk } from './machines.ts';
 import { copiesMin, type Request } from './rules.ts';
 
@@ -33,7 +31,7 @@ export function createRequests(fleet: Fleet) {
     if (hadNoEffect(answer)) return false;
     const outcome = isOk(answer) ? 'done' : 'unknown';
     const detail = isOk(answer) ? '' : ` ${text.slice(0, 200)}`;
-    record(file, { ...asked, outcome }, `${node.name} ${status}${detail}`);
+    record(file, { ...asked, outcome, atMs: Date.now() }, `${node.name} ${status}${detail}`);
     return isOk(answer);
   }
 
@@ -97,13 +95,7 @@ export function createRequests(fleet: Fleet) {
   /** The manual protects a user's own pin from ipfs-cluster once the agent has noted it. */
   function isProtected({ cid, ownPinOn }: FleetFile): boolean {
     const owner = fleet.nodes.find(({ name }) => name === ownPinOn);
-    if (owner === undefined || !fleet.hasPeers) return true;
-    try {
-      return readFileSync(join(owner.data, 'daemons/kubo-pins.json'), 'utf8').includes(cid);
-    } catch {
-      // Its disk is away.
-      return false;
-    }
+    return owner === undefined || !fleet.hasPeers || pinNotesOf(owner).includes(cid);
   }
 
   /** A node may lag behind a removal, so only a file that never had one is looked up. */

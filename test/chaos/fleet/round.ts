@@ -11,10 +11,11 @@ import { createPrng } from '../../../src/base/prng.ts';
 import { until } from '../../e2e/ask.ts';
 import { judgeLeaders } from '../checker.ts';
 import type { ChaosNode } from '../cluster.ts';
+import { createPredictions } from '../predictions.ts';
 import type { Round, RoundResult } from '../round.ts';
 import { startClients } from './clients.ts';
 import { type FleetFault, fleetFaults, powerCutOfAll, withCutPorts } from './faults.ts';
-import { createFile, type FleetFile, record } from './files.ts';
+import { createFile, type FleetFile, markUnnotedPins, record } from './files.ts';
 import { judge, unreadyDaemons } from './judge.ts';
 import { createFleet } from './machines.ts';
 import { pinAndUnpinQuietly } from './quiet.ts';
@@ -22,6 +23,7 @@ import { createRequests } from './requests.ts';
 import { backUp, restore } from './restore.ts';
 import type { Engine } from './rules.ts';
 import { catalogOf, pinsetOf } from './stores.ts';
+import { subjectOf } from './subject.ts';
 
 const enginesInTurn: readonly Engine[] = ['ipfs-cluster', 'kubo', 'ipfs-cluster', 'embedded'];
 /** The second fault cuts the power of all machines, and so does every fifth from there. */
@@ -34,12 +36,13 @@ const round = JSON.parse(process.argv[2] ?? '{}') as Round;
 const engine =
   round.fleet?.engine ?? present(enginesInTurn[round.seed % enginesInTurn.length], 'an engine');
 const prng = createPrng(round.seed);
-const fleet = await createFleet(round.dir, engine);
+const files: FleetFile[] = [];
+const fleet = await createFleet(round.dir, engine, (node) => markUnnotedPins(files, node));
 const { say } = fleet;
 const requests = createRequests(fleet);
-const files: FleetFile[] = [];
 const users = { fleet, requests, files, prng: prng.fork() };
 const faults: Record<string, number> = {};
+const predictions = createPredictions(subjectOf(fleet, files), createPrng(round.seed + 5));
 
 async function untilDaemonsRun(): Promise<void> {
   const seen = async () =>
@@ -126,6 +129,10 @@ async function play(): Promise<void> {
   const stopClients = startClients(users);
   await untilWarm().then(burn).finally(stopClients);
   await judge(fleet, files, { name: 'after the faults', postponed: 'not freed' });
+  if (round.predictions) {
+    await predictions.carryOutSome(round.predictions);
+    await judge(fleet, files, { name: 'after the predictions', postponed: 'not freed' });
+  }
   if (engine === 'ipfs-cluster') await pinAndUnpinQuietly(users);
   const [machine] = await judge(fleet, files, { name: 'before the backup' });
   say('backing up and restoring');
@@ -151,6 +158,7 @@ const result: RoundResult & { engine: Engine } = {
   findings: [...findings, ...leaders.findings, ...fleet.cluster.surprises],
   nodes: fleet.nodes.map(({ name }) => name),
   faults,
+  predictions: predictions.counts,
   operations: steps.length,
   acknowledged: steps.filter(({ outcome }) => outcome !== 'unknown').length,
   answers: requests.answers,

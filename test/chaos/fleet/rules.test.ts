@@ -19,6 +19,7 @@ const clusterUnpin: Request = { ...clusterPin, type: 'unpin' };
 const listed: Step = { type: 'listed' };
 const unanswered = (request: Request): Request => ({ ...request, outcome: 'unknown' });
 const quiet = (request: Request): Request => ({ ...request, outcome: 'quiet' });
+const at = (seconds: number, request: Request): Request => ({ ...request, atMs: seconds * 1000 });
 const restored = (isPinned: boolean): Step => ({ type: 'restored', isPinned });
 
 test.each<[string, Step[], Fate]>([
@@ -36,6 +37,9 @@ test.each<[string, Step[], Fate]>([
   ['an unanswered add after an add', [add, unanswered(add)], 'kept'],
   ['an add that an unanswered removal may overtake', [add, unanswered(remove), add], 'either'],
   ['a removal that an unanswered add may overtake', [unanswered(add), remove], 'either'],
+  ['a removal 9 s after a pin there', [at(0, clusterPin), at(9, remove)], 'either'],
+  ['a removal 10 s after a pin there', [at(0, clusterPin), at(10, remove)], 'removed'],
+  ['a removal just after an add', [at(0, add), at(1, remove)], 'removed'],
   ['a restore with the file', [add, unanswered(remove), restored(true)], 'kept'],
   ['a restore without the file', [unanswered(add), restored(false)], 'removed'],
 ])('the fate after %s', (_, steps, fate) => {

@@ -17,6 +17,8 @@ export interface Request {
   readonly through: 'bellwether' | 'ipfs-cluster';
   /** `unknown`: it may take effect at any later time. `quiet`: done, in a fleet without faults. */
   readonly outcome: 'done' | 'unknown' | 'quiet';
+  /** When it was answered. */
+  readonly atMs?: number;
 }
 
 export type Step =
@@ -34,6 +36,8 @@ export interface FileHistory {
   readonly ownPinOn: string | null;
   /** The machine whose kubo keeps the blocks in MFS, for pins by CID; or null. */
   readonly sourceOn: string | null;
+  /** The machines that lost power before their agent had noted a pin from ipfs-cluster. */
+  readonly unnotedOn?: readonly string[];
 }
 
 /** What one machine has, as CIDs of the clients' files. */
@@ -79,6 +83,20 @@ const sinceRestore = (steps: readonly Step[]): readonly Step[] =>
     ),
   );
 
+/** The manual's 10 s for the error of clocks. */
+const concurrentMs = 10_000;
+
+export const isClusterPinSince = (step: Step, sinceMs: number): boolean =>
+  step.type === 'pin' && step.through === 'ipfs-cluster' && (step.atMs ?? -Infinity) > sinceMs;
+
+/** Only clocks order a pin in ipfs-cluster and a removal here, so in doubt the pin stays. */
+function mayLoseToClusterPin(steps: readonly Step[]): boolean {
+  const removal = steps
+    .filter(isRequest)
+    .findLast(({ type, through }) => type === 'unpin' && through === 'bellwether');
+  return steps.some((step) => isClusterPinSince(step, (removal?.atMs ?? Infinity) - concurrentMs));
+}
+
 /** What Bellwether must have in the end. With a mirror, ipfs-cluster's users have no say in it. */
 export function fateOf(steps: readonly Step[], engine: Engine): Fate {
   const counted = sinceRestore(steps).filter(
@@ -89,7 +107,7 @@ export function fateOf(steps: readonly Step[], engine: Engine): Fate {
   const mayComeLate = counted.some(
     (step) => isRequest(step) && step.outcome === 'unknown' && step.type === opposite,
   );
-  return mayComeLate ? 'either' : fate;
+  return mayComeLate || (fate === 'removed' && mayLoseToClusterPin(counted)) ? 'either' : fate;
 }
 
 /** Whether a user of ipfs-cluster has asked for the file. */
@@ -118,8 +136,8 @@ function* pinnedFindings(cid: string, machines: readonly MachineReading[], engin
 }
 
 function* leftInKuboFindings(file: FileHistory, machines: readonly MachineReading[]) {
-  const { cid, ownPinOn, sourceOn } = file;
-  const others = machines.filter(({ name }) => name !== ownPinOn);
+  const { cid, ownPinOn, sourceOn, unnotedOn = [] } = file;
+  const others = machines.filter(({ name }) => name !== ownPinOn && !unnotedOn.includes(name));
   const pinners = having(others, 'kuboPins', cid);
   const keepers = having(others, 'inKubo', cid).filter((name) => name !== sourceOn);
   if (pinners.length > 0)
