@@ -5,9 +5,16 @@ type Page = Parameters<typeof pinsNote>[0];
 
 test.each([
   ['every node runs', { state: 'alive' }, {}, 'none lacks copies', 'good'],
-  ['a worker is down', { state: 'failed' }, {}, 'none below its minimum', 'warn'],
-  ['a store is down', { state: 'alive' }, { unknown: [{}] }, 'none below its minimum', 'warn'],
+  ['a worker is down', { state: 'failed' }, {}, 'none below its minimum', 'plain'],
+  ['a store is down', { state: 'alive' }, { unknown: [{}] }, 'none below its minimum', 'plain'],
   ['a witness is down', { state: 'failed', role: 'witness' }, {}, 'none lacks copies', 'good'],
+  [
+    'a pin was just added',
+    { state: 'alive' },
+    { underReplicated: 1, arriving: 1 },
+    '1 just added, being copied',
+    'plain',
+  ],
   ['pins are short', { state: 'failed' }, { underReplicated: 2 }, '2 short of copies', 'warn'],
 ])('the note on pins when %s', (_, member, counts, note, tone) => {
   const page = {

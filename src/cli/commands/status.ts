@@ -161,9 +161,10 @@ function statusText(page: Status): string {
     lines.push(['paused', `by ${by}: ${reason || 'no reason given'}; until ${until ?? 'resumed'}`]);
   }
   if (replication) {
-    const { pins, underReplicated, fetching, failed } = replication;
+    const { pins, underReplicated, arriving = 0, fetching, failed } = replication;
     const checking = replication.checking ? `, still to be checked ${replication.checking}` : '';
-    const short = `under-replicated ${underReplicated}${checking}`;
+    const fresh = arriving > 0 ? `, just added and still being copied ${arriving}` : '';
+    const short = `under-replicated ${underReplicated - arriving}${fresh}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
     if (replication.sending) lines.push(['sending', sendingText(replication.sending, replication)]);

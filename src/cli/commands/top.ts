@@ -25,12 +25,13 @@ const percent = (value: number | null | undefined): string | null =>
 function summaryOf(status: Status): string[] {
   const { election, replication, indexing, counts, node } = status;
   const { leader, term, voters } = election;
+  const short = (replication?.underReplicated ?? 0) - (replication?.arriving ?? 0);
   return [
     `leader ${leader?.name ?? 'none'}, term ${term}; ${counts.healthy} of ${counts.total} healthy`,
     `${plural(voters.length, 'voter')}; ${quorumText(status)}`,
     replication === null
       ? 'pins: no leader reports'
-      : `${plural(replication.pins, 'pin')}, ${replication.underReplicated} under-replicated, ` +
+      : `${plural(replication.pins, 'pin')}, ${short} under-replicated, ` +
         `${replication.fetching} fetching; ${sizeOf(replication.bytesStored)} on ${node.name}`,
     `${plural(indexing.files ?? indexing.indexed, 'file')} indexed, ` +
       `${plural(indexing.pending, 'pin')} pending`,

@@ -299,13 +299,13 @@ function copySentences(situation: Situation, down: Members): Sentences {
     const assurance = isSure ? ', but none is below its minimum' : '';
     const which = refillable < affected ? `for ${refillable} of them, ` : '';
     const refill = refillable > 0 ? `; ${which}${repair}` : '';
-    return [`${pinsHave(affected)} fewer copies${assurance}${refill}.`];
+    return [`${pinsHave(affected)} fewer copies than before${assurance}${refill}.`];
   }
   const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
   const noNode = `too few other nodes can take a copy${withinRules(outlook)}`;
   const mixed = `${repair}, but for ${stuck} of them ${noNode}`;
   const next = stuck === 0 ? repair : repairable === 0 ? noNode : mixed;
-  const others = `${plural(refillable, 'other pin has', 'other pins have')} fewer copies`;
+  const others = `${plural(refillable, 'other pin has', 'other pins have')} fewer copies than before`;
   const afterwards = `, and ${refillable === 1 ? 'is' : 'are'} refilled after those`;
   return [
     unreadableSentence(situation),
@@ -568,8 +568,8 @@ function pinsShort(situation: Situation): Incident[] {
     `${pinsHave(count)} fewer copies than the minimum.`,
     count < total && `With those on members that are down, ${total} are under-replicated.`,
     withoutCopy > 0 &&
-      `${pinsHave(withoutCopy)} no complete copy on a running node, and fetching has failed. ` +
-        'Bring back a machine that has the content, restore it from a backup, or add it again.',
+      `${pinsHave(withoutCopy)} no complete copy on a running node. Unless fetching succeeds, ` +
+        'bring back a machine that has the content, restore it from a backup, or add it again.',
     tooFewNodes > 0 && `Too few nodes can take a copy${withinRules(outlook)}${which}${advice}.`,
     absent !== null && absent,
     isCopying && 'Copies are being fetched.',

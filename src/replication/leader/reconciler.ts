@@ -144,7 +144,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const isUpload = pinKindOf(copies.pin) === 'upload';
     const found = replicationStateOf(copies);
     const states = { expected, found, isCounted, addedAtMs, isUpload };
-    deviations.note(cid, { ...states, isWithoutCopy: isWithoutCopy(copies) });
+    deviations.note(cid, { ...states, isWithoutCopy: isWithoutCopy(copies, round.wallMs) });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);

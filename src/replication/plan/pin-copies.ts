@@ -7,7 +7,7 @@
  *   node that returns finds its copies still wanted.
  */
 
-import type { PeerId } from '../../base/brand.ts';
+import type { Ms, PeerId } from '../../base/brand.ts';
 import type { NodeState, ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { type Fit, fitOf, fits } from '../../wire/pin-rule.ts';
@@ -69,17 +69,21 @@ export function replicationStateOf({ pin, verified, checking }: PinCopies): Repl
   return verified.length + checking.length >= pin.min ? 'checking' : 'short';
 }
 
+const reportedWithinMs: Ms = 30_000;
+
 /**
- * Whether the pin was complete once, but no running member has it now, and a fetch of it has
- * failed. A retry reports `fetching`, so the failure shows in its attempts.
+ * Whether the pin was complete once, but no running member has it now. The node that added a new
+ * pin may not have reported it yet, so a fetch of that must have failed too. A retry reports
+ * `fetching`, so the failure shows in its attempts.
  */
-export function isWithoutCopy({ pin, copies, strays }: PinCopies): boolean {
+export function isWithoutCopy({ pin, copies, strays }: PinCopies, wallMs: Ms): boolean {
+  const isNew = wallMs - pin.createdAtMs < reportedWithinMs;
   const mayBeWhole = ({ node, state }: Copy): boolean =>
     isVerified(state) || (state.type === 'unknown' && node?.state === 'alive');
-  const hasFailed = ({ state }: Copy): boolean =>
-    state.type === 'incomplete' && state.status.attempts > 0;
+  const isLacking = ({ state }: Copy): boolean =>
+    state.type === 'incomplete' && (!isNew || state.status.attempts > 0);
   if (pin.bytes === null || strays.length > 0) return false;
-  return copies.some(hasFailed) && !copies.some(mayBeWhole);
+  return copies.some(isLacking) && !copies.some(mayBeWhole);
 }
 
 function lostCodeOf(cause: UnknownCause): LostCode {

@@ -47,6 +47,9 @@ function Capacity(): VNode {
 function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale: boolean }): VNode {
   const { election, counts, replication, indexing, backup } = status;
   const { leader, voters, quorum, failureTolerance: spare } = election;
+  const isKnown = election.evidenceAgeMs !== null || spare > 0;
+  const tolerated = spare === 0 ? 'no failure' : plural(spare, 'failure');
+  const tolerance = isKnown ? `tolerates ${tolerated}` : 'its tolerance is unknown';
   const up = voters.filter(({ state }) => ['leader', 'follower', 'alive'].includes(state)).length;
   const daemons = daemonsNote(status);
   const hasQuorum = status.degradedReason !== 'no-quorum';
@@ -62,11 +65,7 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
       <Stat
         label="Quorum"
         value={`${up} of ${plural(voters.length, 'voter')}`}
-        note={
-          hasQuorum
-            ? `tolerates ${spare === 0 ? 'no failure' : plural(spare, 'failure')}`
-            : `lost: ${quorum} are needed`
-        }
+        note={hasQuorum ? tolerance : `lost: ${quorum} are needed`}
         tone={hasQuorum ? (spare === 0 ? 'warn' : 'good') : 'bad'}
       />
       <Stat

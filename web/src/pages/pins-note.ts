@@ -9,13 +9,14 @@ export function pinsNote({ replication, members }: Pick<StatusPage, 'replication
   tone: 'good' | 'plain' | 'warn';
 } {
   if (replication === null) return { note: 'no leader reports', tone: 'warn' };
-  const { pins, underReplicated, checking, unknown = [] } = replication;
-  if (underReplicated > 0)
-    return { note: `${count(underReplicated)} short of copies`, tone: 'warn' };
+  const { pins, underReplicated, arriving = 0, checking, unknown = [] } = replication;
+  if (underReplicated > arriving)
+    return { note: `${count(underReplicated - arriving)} short of copies`, tone: 'warn' };
+  if (arriving > 0) return { note: `${count(arriving)} just added, being copied`, tone: 'plain' };
   if (checking) return { note: `${count(checking)} being checked`, tone: 'plain' };
   const stores = members.filter(({ role }) => role === 'master' || role === 'worker');
   // The leader counts a pin only once it is below its minimum.
   if (pins > 0 && (stores.some(isDown) || unknown.length > 0))
-    return { note: 'none below its minimum', tone: 'warn' };
+    return { note: 'none below its minimum', tone: 'plain' };
   return { note: 'none lacks copies', tone: 'good' };
 }

@@ -90,12 +90,12 @@ test.each<[string, Partial<Situation>, string]>([
   [
     'pins at their minimum are not refilled without a free node',
     { outlook: outlook({ affected: 1 }), replication: leaderSays(0) },
-    '1 pin has fewer copies, but none is below its minimum. Start',
+    '1 pin has fewer copies than before, but none is below its minimum. Start',
   ],
   [
     'pins at their minimum are refilled',
     { outlook: outlook({ affected: 5, refillable: 5 }), replication: leaderSays(0) },
-    '5 pins have fewer copies, but none is below its minimum; repair starts within 6 min. Start',
+    '5 pins have fewer copies than before, but none is below its minimum; repair starts within 6 min. Start',
   ],
   [
     'only some of them are refilled',
@@ -105,17 +105,17 @@ test.each<[string, Partial<Situation>, string]>([
   [
     'refills follow the repairs',
     { outlook: { ...short, refillable: 11 } },
-    'repair starts within 6 min. 11 other pins have fewer copies, and are refilled after those. Start',
+    'repair starts within 6 min. 11 other pins have fewer copies than before, and are refilled after those. Start',
   ],
   [
     'refills go on beside pins that cannot be repaired',
     { outlook: outlook({ affected: 4, unreadable: 3, refillable: 1 }) },
-    'on a running node. 1 other pin has fewer copies; repair starts within 6 min. Start',
+    'on a running node. 1 other pin has fewer copies than before; repair starts within 6 min. Start',
   ],
   [
     'the leader counts more short pins than the allocations explain',
     { outlook: outlook({ affected: 5 }), replication: leaderSays(2) },
-    '5 pins have fewer copies. Start',
+    '5 pins have fewer copies than before. Start',
   ],
   [
     'no other node is free',

@@ -153,7 +153,13 @@ describe('the counts', () => {
     test.each([
       ['every fetch has failed', 1, [pinStatus('x', 'unavailable')], {}],
       ['every fetch is being retried', 1, [retried], {}],
-      ['no fetch has failed yet', undefined, [{ ...retried, attempts: 0 }], {}],
+      ['the first fetch still runs', 1, [{ ...retried, attempts: 0 }], { createdAtMs: -60_000 }],
+      [
+        'that is so for a new pin',
+        undefined,
+        [{ ...retried, attempts: 0 }],
+        { createdAtMs: Infinity },
+      ],
       ['it was never complete', undefined, [retried], { bytes: null }],
     ])('are right if %s', (_, count, listed, change) => {
       const { settle, node, machine } = start(change);
