@@ -72,6 +72,10 @@ export const targets: readonly Target[] = [
     file: 'src/health/rules/daemon-score.ts',
     tests: ['test/unit/health/rules/daemon-score.test.ts'],
   },
+  ...['outcome', 'objections', 'votes', 'services'].map((name) => ({
+    file: `src/prediction/${name}.ts`,
+    tests: ['test/unit/prediction'],
+  })),
   { file: 'src/fleet/filecoin/rules/chain-judge.ts', tests: [chains] },
   { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
   {

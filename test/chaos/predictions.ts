@@ -84,7 +84,11 @@ export function createPredictions(subject: Subject, prng: Prng): Predictions {
       .catch(() => null);
   }
 
-  const pageOf = async (node: string) => (await request<Page>(node, '/status'))?.body ?? null;
+  async function pageOf(node: string): Promise<Page | null> {
+    const answer = await request<Page>(node, '/status');
+    return answer?.ok ? answer.body : null;
+  }
+
   const pagesOf = (nodes: readonly string[]) => Promise.all(nodes.map(pageOf));
   const summaryOf = async (nodes: readonly string[]) =>
     (await pagesOf(nodes)).map((page) => page && { ...page.election, incidents: page.incidents });
