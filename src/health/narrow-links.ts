@@ -10,6 +10,8 @@ import { probeRequest } from '../wire/node-message.ts';
 
 export const narrowCheckEveryMs: Ms = 10_000;
 const answerMsMax: Ms = 3000;
+/** A peer that can't be dialled so often in a row is down, whatever its path was like. */
+const missesMax = 2;
 /** With its headers, this fills a packet of 1,500 bytes. */
 const frame = new Uint8Array(1500);
 
@@ -29,6 +31,7 @@ export interface NarrowLinks {
 export function createNarrowLinks({ mesh, targets, onChange }: NarrowLinksDeps): NarrowLinks {
   let narrow: readonly PeerId[] = [];
   const checking = new Set<PeerId>();
+  const misses = new Map<PeerId, number>();
 
   const isAnswered = (peer: PeerId): Promise<boolean> =>
     mesh.request(peer, probeRequest, frame, { timeoutMs: answerMsMax, linkedOnly: true }).then(
@@ -46,7 +49,10 @@ export function createNarrowLinks({ mesh, targets, onChange }: NarrowLinksDeps):
     const wasNarrow = narrow.includes(peer);
     if (!wasNarrow && (await isAnswered(peer))) return;
     const state = await mesh.checkPath(peer);
-    if (state === 'unknown' || wasNarrow === (state === 'narrow')) return;
+    const missed = wasNarrow && state === 'unknown' ? (misses.get(peer) ?? 0) + 1 : 0;
+    misses.set(peer, missed);
+    const isNarrow = state === 'narrow' || (missed > 0 && missed < missesMax);
+    if (wasNarrow === isNarrow) return;
     set(wasNarrow ? narrow.filter((one) => one !== peer) : [...narrow, peer]);
     // TCP sends a lost packet again ever more rarely, and nothing passes it meanwhile.
     if (!(wasNarrow && (await isAnswered(peer)))) mesh.reconnect(peer);

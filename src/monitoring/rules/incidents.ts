@@ -345,7 +345,9 @@ function downRemedy(situation: Situation, down: Members): string {
 function membersDown(situation: Situation): Incident[] {
   const { self, outlook, degradedReason, failureTolerance, strays } = situation;
   const isLost = degradedReason === 'no-quorum';
-  const running = [...strays, ...refusedByClock(situation)];
+  // A link that large packets block makes a running member look failed now and then.
+  const blocked = (situation.narrowLinks ?? []).flat();
+  const running = [...strays, ...refusedByClock(situation), ...blocked];
   const down = situation.members.filter(
     (member) => isDown(member) && !(isLost && member.isVoter) && !running.includes(member.name),
   );

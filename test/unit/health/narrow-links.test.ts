@@ -60,3 +60,10 @@ test('a link that works again stays, and a member that has left is forgotten', a
   await round({ fails: 'timeout', path: 'narrow' });
   expect(await round({ targets: [] })).toEqual(['narrow []']);
 });
+
+test('a peer that twice cannot be dialled is no longer blamed for its path', async () => {
+  const round = start();
+  await round({ fails: 'timeout', path: 'narrow' });
+  expect(await round({ path: 'unknown' })).toEqual(['check']);
+  expect(await round()).toContain('narrow []');
+});
