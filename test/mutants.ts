@@ -22,6 +22,8 @@ const s3Access = ['test/unit/s3/access.test.ts', 'test/unit/s3/http/web.integrat
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
+const leaderTests = (...names: string[]) =>
+  names.map((name) => `test/unit/replication/leader/${name}.test.ts`);
 const onlySavesReads = 'It only saves reading the same removals again.';
 const onlyYields = 'It only lets other work run in between.';
 
@@ -76,6 +78,21 @@ export const targets: readonly Target[] = [
     file: `src/prediction/${name}.ts`,
     tests: ['test/unit/prediction'],
   })),
+  { file: 'src/health/rules/slowness.ts', tests: ['test/unit/health/rules/slowness.test.ts'] },
+  {
+    file: 'src/daemons/cluster/pin-stalls.ts',
+    tests: ['test/unit/daemons/cluster/pin-stalls.test.ts'],
+    reasons: { 'without .sort();': 'It only orders the pins in a message.' },
+  },
+  {
+    file: 'src/replication/leader/proofs.ts',
+    tests: leaderTests('proof-queues', 'proofs', 'challenges'),
+  },
+  {
+    file: 'src/replication/leader/name-proofs.ts',
+    tests: leaderTests('proof-queues', 'busy-names'),
+    except: /results\.delete\(old\)/,
+  },
   { file: 'src/fleet/filecoin/rules/chain-judge.ts', tests: [chains] },
   { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
   {

@@ -191,6 +191,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   }
 
   const loop = createReconcileLoop({
+    name: 'evaluate-alerts',
     periodMs: 1000,
     apartMs: 10,
     // The leader sends the notifications.

@@ -287,6 +287,8 @@ function repairClause(situation: Situation, names: readonly string[]): string {
 
 const withinRules = ({ bound }: CopyOutlook): string => (bound > 0 ? ' within the rule' : '');
 
+const fewer = 'fewer copies than before';
+
 function copySentences(situation: Situation, down: Members): Sentences {
   const { outlook, replication } = situation;
   if (outlook === null || outlook.affected === 0) return [];
@@ -299,13 +301,13 @@ function copySentences(situation: Situation, down: Members): Sentences {
     const assurance = isSure ? ', but none is below its minimum' : '';
     const which = refillable < affected ? `for ${refillable} of them, ` : '';
     const refill = refillable > 0 ? `; ${which}${repair}` : '';
-    return [`${pinsHave(affected)} fewer copies than before${assurance}${refill}.`];
+    return [`${pinsHave(affected)} ${fewer}${assurance}${refill}.`];
   }
   const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
   const noNode = `too few other nodes can take a copy${withinRules(outlook)}`;
   const mixed = `${repair}, but for ${stuck} of them ${noNode}`;
   const next = stuck === 0 ? repair : repairable === 0 ? noNode : mixed;
-  const others = `${plural(refillable, 'other pin has', 'other pins have')} fewer copies than before`;
+  const others = `${plural(refillable, 'other pin has', 'other pins have')} ${fewer}`;
   const afterwards = `, and ${refillable === 1 ? 'is' : 'are'} refilled after those`;
   return [
     unreadableSentence(situation),

@@ -33,6 +33,7 @@ describe('a member may stop', () => {
     ],
     ['while it is unsound itself', { facts: factsOf(three, { b: mute }) }],
     ['as a follower, although no other could lead', { facts: factsOf(three, { c: unfit }) }],
+    ['as one end of a cut link', { facts: factsOf(three, {}, { cuts: [['b', 'c']] }) }],
     ['with nothing to hold', { copies: { held: [] } }],
   ])('%s', (_, change) => expect(codes(change)).toEqual([]));
 
@@ -64,6 +65,13 @@ describe('a member may stop', () => {
       },
     );
     expect(ask({ facts })[0]?.detail).toContain('there is no link between A and D, A and E');
+  });
+
+  test('a lack of voters is named before a cut, and a missing report with its cause', () => {
+    const facts = factsOf(three, { c: mute }, { cuts: [['a', 'c']] });
+    const [ofVoters, ofCopies] = ask({ facts, copies: { held: null, cause: 'store-down' } });
+    expect(ofVoters?.detail).toBe('1 of 3 voters would be left; the quorum is 2');
+    expect(ofCopies?.detail).toMatch(/to the leader \(it .*store/);
   });
 
   test('pins are counted and some of them named', () => {

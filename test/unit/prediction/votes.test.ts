@@ -39,9 +39,16 @@ function voterB(
     leader: progress ? 'a' : 'c',
     cannotLeadReason: null,
     commitIndex: 2000,
-    configuration: { members: [], voters: [...'abc'], outgoing: null },
+    configuration: {
+      members: [
+        { peerId: 'a', rank: 9, leads: true },
+        { peerId: 'b', rank: 1, leads: false },
+      ],
+      voters: [...'abc'],
+      outgoing: null,
+    },
     progress: progress ? [{ ...inStep, ...progress }] : [],
-  } as ConsensusFacts;
+  } as unknown as ConsensusFacts;
   const sightingOf = (peer: string) => (peer === 'b' ? { ...well, ...sighting } : well);
   const evidence = { consensus, nowMs, leaseMs: 1000, cuts: [], namedByLeader: [], sightingOf };
   return electionFactsOf({ ...evidence, ...more }).voters.find(({ peerId }) => peerId === 'b');
@@ -79,6 +86,10 @@ test.each<[Progress, string]>([
   [{ cannotLead: 'disk-stalled' }, 'none'],
 ])('the leader gives a voter with %j the vote "%s"', (progress, vote) => {
   expect(voterB({}, progress)?.vote).toBe(vote);
+});
+
+test('a voter has the rank and the right to lead of its member record', () => {
+  expect(voterB({})).toMatchObject({ rank: 1, leads: false });
 });
 
 test('a follower takes the word of the leader', () => {
