@@ -36,9 +36,20 @@ async function events({ client, io, options, print }: Context): Promise<void> {
     page.events.filter((event) => event.type.startsWith(type));
   const show = (event: AgentEvent): void => print(event, () => eventLine(event, page));
   let page = await ask({ last: type === '' ? last : pageLimit });
-  wanted(page)
-    .slice(last === 0 ? pageLimit : -last)
-    .forEach(show);
+  let past = wanted(page);
+  // Events of one type may lie far back.
+  if (type !== '' && past.length < last) {
+    past = [];
+    const names: Record<string, string> = {};
+    for (let after = 0, isFull = true; isFull; after = page.next) {
+      page = await ask({ after });
+      past = [...past, ...wanted(page)].slice(-last);
+      Object.assign(names, page.names);
+      isFull = page.events.length === pageLimit;
+    }
+    page = { ...page, names };
+  }
+  past.slice(last === 0 ? pageLimit : -last).forEach(show);
   for (let isLost = false; follow === true; await wait(page.events.length < pageLimit ? pollMs : 0))
     try {
       // An agent that is stopping or joining gives no name.
