@@ -81,13 +81,17 @@ function keysKnown(situation: FleetSituation): Incident[] {
 
 /** Unless a removed machine has the keys, it may be a daemon that the operator has connected. */
 function unknownPeers(situation: FleetSituation): Incident[] {
-  const severity = keysKnown(situation).length > 0 ? 'warning' : 'info';
+  const [exposed] = keysKnown(situation);
+  const severity = exposed ? 'warning' : 'info';
+  const isRotating = exposed !== undefined && exposed.nodes.length > 0;
+  const remedy = isRotating
+    ? 'The running rotation shuts them out.'
+    : `If those are not yours, run ${rotate}.`;
   const byPeers = Map.groupBy(reporting(situation, 'unknown-peer'), ({ detail }) => detail);
   return [...byPeers].map(([peers, members]) => {
     const nodes = members.map(({ name }) => name);
-    const text =
-      `The daemons on ${some(nodes)} have peers that belong to no member: ${peers}. ` +
-      `If those are not yours, run ${rotate}.`;
+    const fact = `The daemons on ${some(nodes)} have peers that belong to no member: ${peers}.`;
+    const text = `${fact} ${remedy}`;
     return { code: 'unknown-peer', severity, nodes, forMs: null, text };
   });
 }

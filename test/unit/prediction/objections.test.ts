@@ -90,4 +90,5 @@ test.each<[Service[], string[]]>([
   const facts = factsOf([], {}, { services: [lotusOn('a', 'serves'), ...others] });
   const objections = objectionsOfDaemons(facts, { peer: 'a', part: 'machine' });
   expect(objections.map(({ code }) => code)).toEqual(expected);
+  for (const { detail } of objections) expect(detail).toContain('last synced Lotus');
 });
