@@ -149,6 +149,32 @@ test('a pin that the service has forgotten leaves kubo when it is removed', asyn
   await expectAllFiles();
 });
 
+test('an unpin that found no kubo is finished, and its error ends', async () => {
+  const kuboPins = () => userOf(fleet.cluster).kuboPins(node);
+  const cid = await fleet.add(node, 'half removed', 1);
+  await fleet.shared(node, [cid]);
+  await poll(async () => openUserPinFile(fleet.cluster.node(node).data).cluster.has(cid)).toBe(
+    true,
+  );
+  await poll(kuboPins).toContain(cid);
+  const [peer, kubo] = await Promise.all(
+    [service, 'ipfs'].map((type) => fleet.cluster.daemon(node, type)),
+  );
+  const stateText = async () => (await fetch(`${peer?.url}/pins/${cid}?local=true`)).text();
+  await fleet.cluster.signal(node, 'SIGSTOP');
+  try {
+    process.kill(Number(kubo?.pid), 'SIGKILL');
+    expect((await fetch(`${peer?.url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
+    await poll(stateText).toContain('unpin_error');
+  } finally {
+    await fleet.cluster.signal(node, 'SIGCONT');
+  }
+  await fleet.cluster.runs(node, 'ipfs');
+  await poll(kuboPins).not.toContain(cid);
+  await poll(() => fleet.cli(node, 'daemon', 'status', service)).not.toContain('unpin_error');
+  await expectAllFiles();
+});
+
 test('an unpin is followed that happens while the agent is down', async () => {
   const cid = await fleet.add(node, 'unwanted', 1);
   await fleet.shared(node, [cid]);

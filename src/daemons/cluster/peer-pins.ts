@@ -8,6 +8,7 @@ import type { Ms } from '../../base/brand.ts';
 import { plural } from '../../base/words.ts';
 import type { Finding, Problem } from '../api.ts';
 import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.ts';
+import { findKuboPin } from '../kubo/kubo-pins.ts';
 import { wantedBlocks } from '../kubo/kubo-rpc.ts';
 import { restAfterListing } from '../listing-pace.ts';
 import { createPinProbe } from './pin-probe.ts';
@@ -121,6 +122,7 @@ export function watchPeerPins(kubo: () => Endpoint | null = () => null): PeerPin
   const stalledOf = createStallWatch();
   const whole = createPinProbe(listWhole, restMsAfter);
   let last: Queue | null = null;
+  let finishedUnpins = new Set<string>();
 
   async function wantedInKubo(): Promise<string[]> {
     const endpoint = kubo();
@@ -130,8 +132,26 @@ export function watchPeerPins(kubo: () => Endpoint | null = () => null): PeerPin
     return withClient(endpoint, (client) => wantedBlocks(client, signal)).catch(() => []);
   }
 
+  /** The peer shows a failed unpin until it restarts, also once its pin has left kubo. */
+  async function dropFinishedUnpins(states: Map<string, string>, signal: AbortSignal) {
+    const failed = cidsIn(states, 'unpin_error');
+    const endpoint = kubo();
+    finishedUnpins = new Set(failed.filter((cid) => finishedUnpins.has(cid)));
+    const open = failed.filter((cid) => !finishedUnpins.has(cid)).slice(0, confirmedMax);
+    async function lookUp(client: DaemonClient): Promise<void> {
+      for (const cid of open) {
+        const pin = await findKuboPin(client, cid, signal);
+        if (pin === null || pin.name !== '') finishedUnpins.add(cid);
+      }
+    }
+    // kubo's own probe reports why it does not answer.
+    if (endpoint !== null && open.length > 0) await withClient(endpoint, lookUp).catch(() => null);
+    for (const cid of finishedUnpins) states.delete(cid);
+  }
+
   const queue = createPinProbe(async (client, own, signal, onPart): Promise<Queue> => {
     const states = await ownQueue(client, own, signal, onPart);
+    await dropFinishedUnpins(states, signal);
     const counts = countsOf(states.values());
     const pinning = cidsIn(states, 'pinning').sort();
     const wanted = pinning.length === 0 ? [] : await wantedInKubo();

@@ -1,6 +1,6 @@
 /**
- * Has a managed ipfs-cluster peer repeat the work that a restart has broken off: unpins that found
- * no kubo, and pins that it never made. By itself it does so only every 12 minutes.
+ * Has a managed ipfs-cluster peer make the pins that a restart has broken off. By itself it does so
+ * only every 12 minutes. It never repeats a failed unpin, which user-pins.ts finishes instead.
  */
 import type { Ms } from '../../base/brand.ts';
 import { isBrokenOff } from '../../daemons/cluster/peer-pins.ts';
@@ -51,6 +51,7 @@ export function createPeerRetries(deps: PeerRetriesDeps): Pick<ReconcileLoop, 's
   }
 
   const rounds = createReconcileLoop({
+    name: 'retry-cluster-pins',
     periodMs: roundMs,
     run: async () => {
       for (const kind of kinds) await retry(kind);

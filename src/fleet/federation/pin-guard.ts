@@ -7,9 +7,10 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { kuboChangesIn } from '../../daemons/cluster/kubo-changes.ts';
-import { ownState } from '../../daemons/cluster/rest.ts';
+import { isBrokenOff } from '../../daemons/cluster/peer-pins.ts';
+import { ownQueue, ownState } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { createDaemonClient, type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import {
   addPin,
@@ -19,6 +20,7 @@ import {
   shield,
   unshield,
 } from '../../daemons/kubo/kubo-pins.ts';
+import { createPinActivity } from '../../daemons/kubo/pin-activity.ts';
 import { openUserPinFile } from '../../daemons/kubo/user-pin-file.ts';
 import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
@@ -110,6 +112,10 @@ export function createPinGuard(deps: PinGuardDeps) {
   let restUntilMs: Ms = 0;
   let changedIndex = 0;
   let changedAtMs: Ms = 0;
+  const activity = createPinActivity();
+  /** The rounds in a row without a change of the catalog. */
+  let quietRounds = 0;
+  let hasRested = false;
 
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(askMsMax, "checking users' kubo pins", work, stop);
@@ -146,9 +152,28 @@ export function createPinGuard(deps: PinGuardDeps) {
 
   /** The API of this node's peer of the federation, if it runs. */
   function ownPeer(): Endpoint | null {
-    const own = deps.record()?.peers.find(({ node }) => node === deps.node()?.self);
+    const own = ownEntry();
     if (own === undefined || deps.daemons().one(own.kind).view().mode === 'off') return null;
     return answering(own.kind);
+  }
+
+  const ownEntry = () => deps.record()?.peers.find(({ node }) => node === deps.node()?.self);
+
+  function hasFailedWork(): boolean {
+    const kind = ownEntry()?.kind;
+    const problems = kind && deps.daemons().one(kind).view().finding?.problems;
+    return problems?.some(isBrokenOff) ?? false;
+  }
+
+  async function failedUnpins(peer: DaemonClient): Promise<string[]> {
+    const id = ownEntry()?.peerId ?? '';
+    const queue = await withDeadline(
+      silentMsMax,
+      'ipfs-cluster',
+      (...how) => ownQueue(peer, id, ...how),
+      stop,
+    );
+    return [...queue].flatMap(([cid, state]) => (state === 'unpin_error' ? cid : []));
   }
 
   async function withSources(
@@ -171,7 +196,7 @@ export function createPinGuard(deps: PinGuardDeps) {
       if (peerClient === null) throw new AgentError('unavailable', 'ipfs-cluster is not running');
       return ask((signal) => ownState(peerClient, cid, signal));
     };
-    const kind = deps.record()?.peers.find((one) => one.node === node.self)?.kind;
+    const kind = ownEntry()?.kind;
     let changes: ReturnType<typeof kuboChangesIn> | undefined;
     const lastChangeOf: PinSources['lastChangeOf'] = async (cid) => {
       changes ??= kuboChangesIn(kind === undefined ? null : deps.daemons().one(kind).output);
@@ -180,6 +205,7 @@ export function createPinGuard(deps: PinGuardDeps) {
     try {
       await work(pins, {
         lastChangeOf,
+        failedUnpins: async () => (peerClient && hasFailedWork() ? failedUnpins(peerClient) : []),
         kubo: kuboOf(kuboClient),
         stateOf,
         catalog: catalogOf(node, deps),
@@ -204,12 +230,32 @@ export function createPinGuard(deps: PinGuardDeps) {
     const index = deps.node()?.stores.catalog.changedIndex() ?? 0;
     if (index !== changedIndex) changedAtMs = deps.nowMs();
     changedIndex = index;
-    return !wasSilent && deps.nowMs() >= changedAtMs + afterChangeMs && deps.nowMs() < restUntilMs;
+    return !wasSilent && !hasFailedWork() && deps.nowMs() >= changedAtMs + afterChangeMs;
+  }
+
+  const periodsOfListing = (): number =>
+    Math.min(periodsMax, 1 + Math.floor(listed / pinsPerPeriod));
+
+  /** A user's new pin is unprotected until it is noted, so kubo's own commands end the rest. */
+  async function rests(all: UserPins, from: PinSources): Promise<boolean> {
+    const kubo = answering('ipfs');
+    if (kubo === null) return false;
+    const withKubo = <T>(work: (client: DaemonClient, signal: AbortSignal) => Promise<T>) =>
+      withClient(kubo, (client) => ask((signal) => work(client, signal)));
+    if (!isQuiet() || restAfterListing(listed) <= roundMs) {
+      quietRounds = 0;
+      await withKubo(activity.pause);
+      return false;
+    }
+    quietRounds += 1;
+    if ((await withKubo(activity.mayHavePinned)) || deps.nowMs() >= restUntilMs) return false;
+    return quietRounds % periodsOfListing() !== 0 || all.seemsSettled(from);
   }
 
   async function compare(all: UserPins, from: PinSources): Promise<void> {
     const begunMs = deps.nowMs();
-    if (isQuiet() && (await all.seemsSettled(from))) return;
+    hasRested = await rests(all, from);
+    if (hasRested) return;
     if (wasSilent && deps.daemons().one('ipfs_cluster_service').view().mode === 'external')
       await all.afterSilence(from);
     wasSilent = false;
@@ -218,9 +264,10 @@ export function createPinGuard(deps: PinGuardDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'guard-user-pins',
     periodMs: roundMs,
     apartMs: roundMs,
-    stretch: () => Math.min(periodsMax, 1 + Math.floor(listed / pinsPerPeriod)),
+    stretch: () => (hasRested ? 1 : periodsOfListing()),
     run: async () => {
       const begunMs = deps.nowMs();
       wasSilent ||= ownPeer() === null;

@@ -30,6 +30,8 @@ export interface PinSources {
   };
   /** The state of a CID on this node's ipfs-cluster peer. */
   stateOf(cid: string): Promise<string>;
+  /** The CIDs that the peer has failed to unpin from kubo. */
+  failedUnpins(): Promise<readonly string[]>;
   /** What that peer has lately done to a CID in kubo, if that is known. */
   lastChangeOf(cid: string): Promise<KuboChange | null>;
   readonly catalog: Pick<LeftPinSources, 'removals' | 'isRemovedHere'> & {
@@ -116,6 +118,16 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
         onUnpinned(cid);
       },
     });
+
+  /** ipfs-cluster retries only what is in its pinset, so it never repeats a failed unpin. */
+  async function finishUnpins(from: PinSources): Promise<void> {
+    for (const cid of await from.failedUnpins()) {
+      const pin = file.cluster.has(cid) ? await from.kubo.find(cid) : null;
+      if (pin === null || isMarked(pin) || (await from.stateOf(cid)) !== 'unpin_error') continue;
+      await from.kubo.remove(cid);
+      onUnpinned(cid);
+    }
+  }
 
   /**
    * A killed peer forgets its latest unpins. It then hears of them again, or the leader repeats
@@ -276,6 +288,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
       }
       await file.save();
       await removeLeftPins(from);
+      await finishUnpins(from);
     },
   };
 }

@@ -46,6 +46,7 @@ function open() {
       unshield: async (cid) => void shields.delete(cid),
     },
     stateOf: async () => now.state,
+    failedUnpins: async () => (now.state === 'unpin_error' ? ['x'] : []),
     lastChangeOf: async () => logged.at(-1) ?? null,
     catalog: {
       all: async () => new Set(now.live ? ['x'] : []),
@@ -420,4 +421,20 @@ test('a damaged file is named, and never taken for an empty one', () => {
   mkdirSync(join(folder, 'daemons'));
   writeFileSync(join(folder, 'daemons', 'kubo-pins.json'), '{"users":');
   expect(() => openUserPinFile(folder)).toThrow('kubo-pins.json is not JSON');
+});
+
+test.each([
+  ["the peer's own pin goes", 'pinned', plain, false],
+  ["a user's pin stays", 'unpinned', plain, true],
+  ['a pin that a user has named since stays', 'pinned', { ...plain, name: 'mine' }, true],
+])('after an unpin that has failed, %s', async (_, state, pin, stays) => {
+  const { kubo, now, from, agent } = open();
+  const pins = agent();
+  kubo.set('x', plain);
+  now.state = state;
+  await pins.reconcile(from);
+  kubo.set('x', pin);
+  now.state = 'unpin_error';
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(stays);
 });
