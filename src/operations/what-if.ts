@@ -30,6 +30,7 @@ import type { AssumedMember } from './what-if-rules.ts';
 /** Planning yields to the event loop after this long. */
 const sliceMs: Ms = 2;
 const waitingMax = 32;
+const silentMsMin: Ms = 3000;
 
 export type Outcome = Answer<'LossOutcome'>;
 
@@ -70,13 +71,23 @@ function lostNames({ names, zones }: Loss, members: readonly Certificate[]): str
   return lost.map(({ name }) => name).sort();
 }
 
-function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): string[] {
-  const notes = isPaused() ? ['the cluster is paused, so repairs wait until it resumes'] : [];
+/**
+ * The running members whose copies the leader can't count. The failure detector knows sooner of a
+ * short silence, but not of a member that answers and has stopped reporting, as on a hanging disk.
+ */
+function uncountedOf({ replication, health }: WhatIfDeps) {
+  return (replication()?.unknown ?? []).filter(
+    ({ peerId, cause, forMs }) =>
+      cause !== 'silent' || (forMs >= silentMsMin && health.of(peerId).state === 'alive'),
+  );
+}
+
+function notesOf(deps: WhatIfDeps, knowsGaps: boolean): string[] {
+  const notes = deps.isPaused() ? ['the cluster is paused, so repairs wait until it resumes'] : [];
   if (!knowsGaps)
     notes.push('some allocated copies may not be complete, and are counted as if they were');
-  for (const { node, cause } of replication()?.unknown ?? [])
-    if (cause !== 'silent')
-      notes.push(`the copies on ${node} do not count, because it ${unknownCopyText(cause)}`);
+  for (const { node, cause } of uncountedOf(deps))
+    notes.push(`the copies on ${node} do not count, because it ${unknownCopyText(cause)}`);
   return notes;
 }
 
@@ -104,14 +115,10 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
 
   function assume(member: Certificate & Tagged, lose: readonly string[]): AssumedMember {
     const { state, flapsForMs, record } = deps.health.of(member.peerId);
-    // Whether a member is silent is decided by the failure detector, which is more current.
-    const unknown = deps.replication()?.unknown ?? [];
     return {
       ...member,
       isGone: lose.includes(member.name) || state === 'failed' || state === 'left',
-      isUnknown: unknown.some(
-        ({ peerId, cause }) => peerId === member.peerId && cause !== 'silent',
-      ),
+      isUnknown: uncountedOf(deps).some(({ peerId }) => peerId === member.peerId),
       draining: deps.isDraining(member.peerId),
       flapping: flapsForMs > 0,
       bytesStored: record?.figures?.bytes_stored ?? 0,

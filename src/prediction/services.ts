@@ -7,7 +7,7 @@ export interface ServiceEvidence {
   readonly peer: PeerId;
   /** The member runs, and its record is recent. */
   readonly isCurrent: boolean;
-  readonly record: Pick<HealthGossip, 'daemons' | 'chain'> | null;
+  readonly record: Pick<HealthGossip, 'daemons' | 'chain' | 'reasons'> | null;
 }
 
 /** kubo is none of them, because its copies are counted as those of pins. */
@@ -19,13 +19,15 @@ function lotusStateOf(chain: HealthGossip['chain']): Service['state'] {
 }
 
 export function servicesOf({ peer, isCurrent, record }: ServiceEvidence): Service[] {
+  // A daemon answers its probes for a while although its disk hangs.
+  const works = isCurrent && !record?.reasons.some(({ code }) => code === 'disk-stalled');
   return sharedTypes.flatMap((type): Service[] => {
     const daemon = record?.daemons.find((one) => one.type === type && one.mode !== 'off');
     if (record === null || daemon === undefined) return [];
     const network = type === 'lotus' ? (record.chain?.genesis ?? null) : null;
     const base = { peer, type, network };
-    if (isCurrent && daemon.state === 'starting') return [{ ...base, state: 'returns' }];
-    if (!isCurrent || daemon.state !== 'running') return [{ ...base, state: 'down' }];
+    if (works && daemon.state === 'starting') return [{ ...base, state: 'returns' }];
+    if (!works || daemon.state !== 'running') return [{ ...base, state: 'down' }];
     return [{ ...base, state: type === 'lotus' ? lotusStateOf(record.chain) : 'serves' }];
   });
 }

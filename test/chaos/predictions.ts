@@ -167,11 +167,17 @@ export function createPredictions(subject: Subject, prng: Prng): Predictions {
     return first ?? until('what-if answers', () => whatIf(sound), { deadlineMs: settleMsMax });
   }
 
-  async function refutationsOf(prediction: Prediction, left: readonly string[], lost: string[]) {
+  async function refutationsOf(
+    prediction: Prediction,
+    left: readonly string[],
+    readable: readonly string[],
+    lost: string[],
+  ) {
     const { commits, pinsLost, hasService } = prediction;
     const { serves } = subject;
     const didCommit = await commitsWithin(commits ? commitMsMax : refusalMs, left);
-    const isServed = !hasService || !serves || (await Promise.all(left.map(serves))).includes(true);
+    const isServed =
+      !hasService || !serves || (await Promise.all(readable.map(serves))).includes(true);
     return [
       ...(didCommit === commits ? [] : [didCommit ? 'a write commits' : 'no write commits']),
       ...(lost.length > (pinsLost ?? Infinity) ? [`no store that is left has ${lost}`] : []),
@@ -208,8 +214,9 @@ export function createPredictions(subject: Subject, prng: Prng): Predictions {
       const left = sound.filter((name) => !prediction.gone.includes(name));
       // A frozen disk can't be read, and its copies must not count anyway.
       const isReadable = trouble?.incident === 'packets-lost';
-      const lost = lostOn(victim && isReadable ? [...left, victim] : left);
-      for (const text of await refutationsOf(prediction, left, lost))
+      const readable = victim && isReadable ? [...left, victim] : left;
+      const lost = lostOn(readable);
+      for (const text of await refutationsOf(prediction, left, readable, lost))
         findings.push(`false prediction: ${text}, after ${prediction.said}`);
       const [command = ''] = prediction.said.split(' ');
       counts[command] = (counts[command] ?? 0) + 1;

@@ -23,7 +23,7 @@ interface Setting {
   readonly lagging?: string[];
   /** The values of reserved rows, by their keys. */
   readonly rows?: Readonly<Record<string, object>>;
-  readonly unknown?: readonly { node: string; peerId: string; cause: string }[];
+  readonly unknown?: readonly { node: string; peerId: string; cause: string; forMs?: number }[];
   readonly gaps?: readonly { cid: string; peers: string[] }[];
 }
 
@@ -160,6 +160,10 @@ test('an unknown name or zone is refused, and a client that is gone ends the wor
 
 test.each<[string, Setting]>([
   ['is incomplete', { gaps: [{ cid: 'a', peers: ['w2'] }] }],
+  [
+    'is on a node that runs and has stopped reporting',
+    { unknown: [{ node: 'w2', peerId: 'w2', cause: 'silent', forMs: 5000 }] },
+  ],
   ['is far behind the edits of its name', { lagging: ['w2'] }],
   [
     'is on a node whose store is down',

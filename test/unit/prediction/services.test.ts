@@ -6,10 +6,11 @@ function statesOf(
   type: string,
   state: string,
   chain?: string,
-  { isCurrent = true, mode = 'managed' } = {},
+  { isCurrent = true, mode = 'managed', code = 'disk-low' } = {},
 ) {
   const record = {
     daemons: [{ type, mode, state }],
+    reasons: [{ code }],
     chain: chain && { state: chain, genesis: 'g' },
   } as ServiceEvidence['record'];
   return servicesOf({ peer: 'a', isCurrent, record }).map((service) => service.state);
@@ -26,6 +27,7 @@ test.each<[Parameters<typeof statesOf>, string[]]>([
   [['lotus', 'starting', undefined, { isCurrent: false }], ['down']],
   [['lotus', 'stopped', undefined, { mode: 'off' }], []],
   [['ipfs_cluster_service', 'running'], ['serves']],
+  [['ipfs_cluster_service', 'running', undefined, { code: 'disk-stalled' }], ['down']],
   [['ipfs', 'running'], []],
 ])('%j gives %j', (daemon, expected) => {
   expect(statesOf(...daemon)).toEqual(expected);
