@@ -25,7 +25,7 @@ export interface PinsetOptions {
     readonly url: string | null;
     readonly logger: Logger;
   };
-  /** Gets the loops' internal errors. Others, such as a lost leadership, pass by themselves. */
+  /** Gets the loops' internal errors. Others count only if they last (system/loop-registry.ts). */
   readonly onBug: (what: string, error: unknown) => void;
 }
 
@@ -36,12 +36,14 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
   const announcer = network?.announce
     ? createAnnouncer(deps, { ...network, url: present(network.url, 'gateway.url') }, Date.now)
     : null;
-  const onFailure = (error: unknown): void => {
-    const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
-    if (isBug) onBug('a round of the upkeep of names and pins failed', error);
-  };
+  const reporterOf =
+    (name: string) =>
+    (error: unknown): void => {
+      const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
+      if (isBug) onBug(`the background work ${name} failed`, error);
+    };
 
-  function loopOf({ run: round, everyMs: periodMs, needsLead }: Round): ReconcileLoop {
+  function loopOf({ name, run: round, everyMs: periodMs, needsLead }: Round): ReconcileLoop {
     let restsAt: LogIndex | null = null;
     async function run(): Promise<Ms> {
       // On a follower this question would count as a read, and hurry its applies.
@@ -52,11 +54,23 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
       return Math.min(periodMs, performance.now() - begunMs);
     }
     const sleeps = (): boolean => needsLead === true && !leads;
-    return createReconcileLoop({ periodMs, apartMs: periodMs, run, sleeps, onFailure });
+    return createReconcileLoop({
+      name,
+      periodMs,
+      apartMs: periodMs,
+      run,
+      sleeps,
+      onFailure: reporterOf(name),
+    });
   }
 
   const pins = createPins(deps);
-  const names = createNames(deps, { gateways, dht, stop: stopped.signal, onFailure });
+  const names = createNames(deps, {
+    gateways,
+    dht,
+    stop: stopped.signal,
+    onFailure: reporterOf('of names'),
+  });
   const s3 = createS3(deps, names.operations.names.edit);
   const publishing = createPublishing(deps, announcer);
   const backups = createBackups(deps);

@@ -8,7 +8,9 @@ import { pinsWithoutCopy, supplyContent } from './supply.ts';
 export type BackupOperations = ReturnType<typeof createBackups>['operations'];
 
 export function createBackups(deps: BackupDeps) {
-  const rounds: Round[] = [{ run: () => endExpiredHolds(deps), everyMs: expireEveryMs }];
+  const rounds: Round[] = [
+    { name: 'end-expired-backup-holds', run: () => endExpiredHolds(deps), everyMs: expireEveryMs },
+  ];
   const operations = {
     backups: {
       hold: needing('admin', putHold.bind(null, deps)),

@@ -90,6 +90,7 @@ export function withKubo(
   }
 
   const rounds = createReconcileLoop({
+    name: 'audit-kubo-pins',
     periodMs: Math.min(roundMs, auditMs),
     run: async () => {
       if (kubo.link().state !== 'up') return;
@@ -105,6 +106,7 @@ export function withKubo(
     onFailure,
   });
   const sweeps = createReconcileLoop({
+    name: 'collect-kubo-garbage',
     periodMs: auditMs,
     run: () => storage.sweep(sweepsApartMs).then(() => undefined),
     onFailure,

@@ -81,6 +81,7 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
   }
 
   const rounds = createReconcileLoop({
+    name: 'move-copies-between-engines',
     periodMs: roundMs,
     run: round,
     onFailure: (error) => {

@@ -13,6 +13,7 @@ import { clipped } from '../base/words.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import { handfulSize } from '../mesh/neighbours.ts';
 import type { Node } from '../node/node.ts';
+import { failingLoops } from '../system/loop-registry.ts';
 import { type Cancel, every } from '../system/ticks.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
@@ -195,6 +196,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         silentContentLinks: silentPeers.filter(alive).map((peer) => directory.nameOf(peer)),
         isCollecting,
         files: deps.fileFindings?.() ?? [],
+        failingLoops: failingLoops(),
         ofConsensus,
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,

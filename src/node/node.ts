@@ -243,6 +243,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   function watchRemoval(who: Identity, made: Replica, { epoch }: MemberFile): RemovalWatch {
     const watch = createRemovalWatch({ ...deps, ...who, peers, epoch, replica: made });
     const rounds = createReconcileLoop({
+      name: 'check-own-membership',
       periodMs: removalRoundMs,
       run: async () => {
         await watch.round();

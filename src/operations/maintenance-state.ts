@@ -76,6 +76,7 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
   }
 
   const rounds = createReconcileLoop({
+    name: 'read-drains-and-pause',
     periodMs,
     gatherMs: 5,
     apartMs: 50,

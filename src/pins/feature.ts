@@ -32,8 +32,18 @@ export type PinOperations = ReturnType<typeof createPins>['operations'];
 export function createPins(deps: PinDeps) {
   const hints = createProviderHints(deps);
   const rounds: Round[] = [
-    { run: () => releaseReplacedPins(deps), everyMs: releaseEveryMs, needsLead: true },
-    { run: () => removeOrphanedNames(deps), everyMs: orphansEveryMs, needsLead: true },
+    {
+      name: 'release-replaced-pins',
+      run: () => releaseReplacedPins(deps),
+      everyMs: releaseEveryMs,
+      needsLead: true,
+    },
+    {
+      name: 'remove-orphaned-names',
+      run: () => removeOrphanedNames(deps),
+      everyMs: orphansEveryMs,
+      needsLead: true,
+    },
   ];
   const operations = {
     pins: {

@@ -5,6 +5,7 @@ import type { Ms } from '../base/brand.ts';
 export type RoundEnd = 'rest' | 'repeat';
 
 export interface Round {
+  readonly name: string;
   readonly run: () => Promise<RoundEnd> | Promise<void>;
   readonly everyMs: Ms;
   /** It sleeps on a node that does not lead. */

@@ -16,9 +16,19 @@ export type PublishOperations = ReturnType<typeof createPublishing>['operations'
 /** `announcer` is null if this node announces nothing on the IPFS network. */
 export function createPublishing(deps: PublishDeps, announcer: Announcer | null) {
   const rounds: Round[] = [
-    { run: () => releaseShares(deps), everyMs: releaseEveryMs, needsLead: true },
+    {
+      name: 'release-shares',
+      run: () => releaseShares(deps),
+      everyMs: releaseEveryMs,
+      needsLead: true,
+    },
   ];
-  if (announcer !== null) rounds.push({ run: announcer.round, everyMs: announceEveryMs });
+  if (announcer !== null)
+    rounds.push({
+      name: 'announce-public-content',
+      run: announcer.round,
+      everyMs: announceEveryMs,
+    });
   const operations = {
     published: {
       ...bound(deps, {

@@ -149,6 +149,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     onAdd: holder.post,
   });
   const peerRows = createReconcileLoop({
+    name: 'update-peer-rows',
     periodMs: 10_000,
     gatherMs: 500,
     apartMs: 1000,

@@ -38,6 +38,7 @@ export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
   }
 
   const publishing = createReconcileLoop({
+    name: 'publish-tags',
     periodMs: publishEveryMs,
     run: publish,
     onFailure: (error) => deps.onFailure("this node's tags were not published", error),

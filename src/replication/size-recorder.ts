@@ -114,6 +114,7 @@ export function createSizeRecorder(deps: SizeRecorderDeps): ReconcileLoop {
   }
 
   const loop = createReconcileLoop({
+    name: 'record-pin-sizes',
     periodMs,
     run,
     sleeps: () => !deps.leads(),

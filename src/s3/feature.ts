@@ -8,7 +8,13 @@ import { endAbandonedUploads, uploadsEveryMs } from './upload-cleanup.ts';
 export type S3Operations = ReturnType<typeof createS3>['operations'];
 
 export function createS3(deps: S3Deps, edit: Edits['edit']) {
-  const rounds: Round[] = [{ run: () => endAbandonedUploads(deps), everyMs: uploadsEveryMs }];
+  const rounds: Round[] = [
+    {
+      name: 'end-abandoned-uploads',
+      run: () => endAbandonedUploads(deps),
+      everyMs: uploadsEveryMs,
+    },
+  ];
   const operations = {
     buckets: async (): Promise<Buckets> => {
       const { createBuckets } = await import('./buckets.ts');

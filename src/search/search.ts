@@ -188,11 +188,13 @@ export function startSearch(deps: SearchDeps): Search {
   });
 
   const loopOf = (
+    name: string,
     what: string,
     round: () => Promise<unknown>,
     periodMs: Ms = 1000,
   ): ReconcileLoop =>
     createReconcileLoop({
+      name,
       periodMs,
       gatherMs: 20,
       apartMs: 150,
@@ -200,10 +202,14 @@ export function startSearch(deps: SearchDeps): Search {
       onFailure: (error) =>
         passingCodes.has(asAgentError(error).code) || deps.onFailure(what, error),
     });
-  const scheduling: ReconcileLoop = loopOf('indexing jobs were not assigned', async () => {
-    if (await schedule()) scheduling.trigger();
-  });
-  const working = loopOf('indexing jobs were not started', async () => {
+  const scheduling: ReconcileLoop = loopOf(
+    'assign-indexing-jobs',
+    'indexing jobs were not assigned',
+    async () => {
+      if (await schedule()) scheduling.trigger();
+    },
+  );
+  const working = loopOf('start-indexing-jobs', 'indexing jobs were not started', async () => {
     if (indexes(node.certificate().role)) await indexer.round();
   });
   const nowMs = (): Ms => performance.now();
@@ -223,6 +229,7 @@ export function startSearch(deps: SearchDeps): Search {
     return (await whyWaiting()) ?? (embed > 0 && state === 'unavailable' ? detail : null);
   });
   const upkeep: ReconcileLoop = loopOf(
+    'keep-up-index',
     'the stored results were not checked',
     async () => {
       await stall.check();
@@ -231,7 +238,12 @@ export function startSearch(deps: SearchDeps): Search {
     upkeepEveryMs,
   );
   const fileCount = createFileCount(reader, local.countFiles, nowMs);
-  const counting = loopOf('the indexed files were not counted', fileCount.refresh, upkeepEveryMs);
+  const counting = loopOf(
+    'count-indexed-files',
+    'the indexed files were not counted',
+    fileCount.refresh,
+    upkeepEveryMs,
+  );
   const trigger = (): void => {
     scheduling.trigger();
     working.trigger();

@@ -4,6 +4,7 @@
  * triggered.
  */
 import type { Ms } from '../base/brand.ts';
+import { type LoopEntry, registerLoop } from './loop-registry.ts';
 import { afterAbout, type Cancel } from './ticks.ts';
 
 export interface ReconcileLoop {
@@ -16,6 +17,8 @@ export interface ReconcileLoop {
 }
 
 export interface ReconcileLoopOptions {
+  /** Says what a round does, and is unique in the agent (loop-registry.ts). */
+  readonly name: string;
   readonly periodMs: Ms;
   /** Triggers within this time cause one round. @default 0 */
   readonly gatherMs?: Ms;
@@ -43,10 +46,11 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
   let earliestMs = 0;
   let running: Promise<void> | null = null;
   let triggered = false;
-  let started = false;
+  /** null unless the loop is started. */
+  let entry: LoopEntry | null = null;
 
   function arm(afterMs: Ms, isPeriodic = false): void {
-    if (!started || running !== null) return;
+    if (entry === null || running !== null) return;
     const nowMs = performance.now();
     const atMs = Math.max(nowMs + afterMs, earliestMs);
     if (cancel !== null && dueMs <= atMs) return;
@@ -69,7 +73,16 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
     const begunMs = performance.now();
     running = options
       .run()
-      .catch((error: unknown) => void options.onFailure(error))
+      .then(
+        (reported) => {
+          entry?.succeeded(performance.now() - begunMs);
+          return reported;
+        },
+        (error: unknown) => {
+          entry?.failed(performance.now() - begunMs, error);
+          options.onFailure(error);
+        },
+      )
       .then((reported) => {
         const workedMs = reported ?? 0;
         const pauseMs = Math.max(Math.min(workedMs * shareMax, pauseMsMax), workedMs);
@@ -77,17 +90,19 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
         earliestMs = begunMs + Math.max(apartMs * factor, workedMs + pauseMs);
         running = null;
         if (triggered) arm(gatherMs);
-        else if (!options.sleeps?.()) arm(options.periodMs * factor, true);
+        else if (options.sleeps?.()) entry?.rests();
+        else arm(options.periodMs * factor, true);
       });
   }
 
   return {
     start: () => {
-      started = true;
+      entry ??= registerLoop(options.name);
       arm(0);
     },
     stop: async () => {
-      started = false;
+      entry?.remove();
+      entry = null;
       cancel?.();
       cancel = null;
       await running;

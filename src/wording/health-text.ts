@@ -18,6 +18,7 @@ export const healthReasonText = phrasesOf({
   'block-damaged': 'a stored block is damaged',
   'file-unusable': 'a file in its data folder is unusable',
   'handshakes-fail': 'its handshakes with other members fail',
+  'loop-failing': 'some of its background work keeps failing',
   'no-leader': 'it knows no leader',
   'leader-rarely-acts': 'it leads, but rarely holds its lease',
   'log-behind': "its copy of the log is behind the leader's",

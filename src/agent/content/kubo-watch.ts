@@ -98,6 +98,7 @@ export function createKuboWatch(deps: KuboWatchDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'watch-kubo',
     periodMs: roundMs,
     run: async () => {
       const view = deps.daemon.view();

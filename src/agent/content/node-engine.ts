@@ -141,6 +141,7 @@ export function createNodeEngine(
   const resting = isLeecher() && !hasKubo ? createRestingEngine(thread, report, options) : null;
   const own = resting ?? thread;
   const settings = createReconcileLoop({
+    name: 'apply-store-settings',
     periodMs: settingsCheckMs,
     run: async () => {
       if (await deps.features.has('block-links')) thread.setFormat(4);

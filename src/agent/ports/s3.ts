@@ -29,6 +29,7 @@ export async function serveS3(
   let open: S3Server | null = null;
   // The node gets the seed before the first request, when the masters may be gone.
   const seeding = createReconcileLoop({
+    name: 'fetch-s3-seed',
     periodMs: seedRetryMs,
     run: async () => void (open && (await agent.access.s3Seed.current())),
     onFailure: () => undefined,

@@ -21,6 +21,7 @@ const sources = {
   'why-leader.json': '/v1/why/leader',
   'indexing.json': '/v1/indexing',
   'tasks.json': '/v1/tasks',
+  'loops.json': '/v1/loops',
   'metrics.txt': '/metrics',
 };
 

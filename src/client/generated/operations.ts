@@ -15,6 +15,7 @@ export const operations = {
   listMembers: { method: 'GET', path: '/v1/members', effect: 'none' },
   getMember: { method: 'GET', path: '/v1/members/{name}', effect: 'none' },
   forgetMember: { method: 'DELETE', path: '/v1/members/{name}', effect: 'cluster' },
+  listLoops: { method: 'GET', path: '/v1/loops', effect: 'none' },
   listTasks: { method: 'GET', path: '/v1/tasks', effect: 'none' },
   getTask: { method: 'GET', path: '/v1/tasks/{id}', effect: 'none' },
   addContent: {

@@ -910,6 +910,11 @@ export interface Operations {
     };
     answer: Forgotten;
   };
+  /** This node's background work, each loop with its last run and its last error */
+  listLoops: {
+    input: Record<string, never>;
+    answer: LoopList;
+  };
   /** Running and recent uploads and downloads */
   listTasks: {
     input: Record<string, never>;
@@ -3087,6 +3092,26 @@ export interface Resources {
 export interface Forgotten {
   done: true;
   peerId: string;
+}
+export interface LoopList {
+  loops: Loop[];
+}
+export interface Loop {
+  name: string;
+  runs: number;
+  lastRun: {
+    at: string;
+    tookMs: number;
+  } | null;
+  lastError: {
+    at: string;
+    code: string;
+    detail: string;
+  } | null;
+  /** The rounds in a row that have failed */
+  failures: number;
+  /** Five or more have, for two minutes; this is a health reason */
+  keepsFailing: boolean;
 }
 export interface TaskList {
   tasks: Task[];

@@ -325,6 +325,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   }
 
   const rounds = createReconcileLoop({
+    name: 'configure-federation',
     periodMs: roundMs,
     gatherMs: 50,
     apartMs: 200,

@@ -89,6 +89,7 @@ export function createFollowerCopies(deps: FollowerCopiesDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'count-follower-copies',
     periodMs: roundMs,
     apartMs: roundMs,
     run: async () => {

@@ -150,6 +150,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'connect-kubos',
     periodMs: roundMs,
     apartMs: roundMs,
     run: async () => {

@@ -385,6 +385,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   }
 
   const rounds = createReconcileLoop({
+    name: 'mirror-pinset',
     periodMs: roundMs,
     gatherMs: 100,
     apartMs: 500,

@@ -77,6 +77,7 @@ export function createUnpinEvidence(deps: UnpinEvidenceDeps) {
   });
 
   const rounds = createReconcileLoop({
+    name: 'note-listed-pins',
     periodMs: roundMs,
     stretch: () => Math.max(1, restMs / roundMs),
     run: async () => {

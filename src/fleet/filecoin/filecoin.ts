@@ -76,6 +76,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
   });
 
   const looks = createReconcileLoop({
+    name: 'compare-chains',
     periodMs: lookMs,
     run: async () => {
       await watch.look();
@@ -84,6 +85,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
     onFailure: (error) => onFailure("the chain was not compared with the members'", error),
   });
   const upkeep = createReconcileLoop({
+    name: 'resume-lotus-renewal',
     periodMs: diskMs,
     run: async () => {
       await renewals.resume();

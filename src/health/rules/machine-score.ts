@@ -9,6 +9,11 @@ const memoryHighPercent = 95;
 const diskLowShare = 0.05;
 const diskFullBytes = 256 * 1024 * 1024;
 
+interface FailingLoop {
+  readonly name: string;
+  readonly lastError: { readonly detail: string } | null;
+}
+
 export interface AgentStats {
   readonly storeWritable: boolean;
   /** Says which disk hangs or fails, if that of the log does. */
@@ -25,6 +30,8 @@ export interface AgentStats {
   readonly isCollecting?: boolean;
   /** Findings about files of the data folder. They replace a general one with the same code. */
   readonly files?: readonly Finding[];
+  /** The background loops that keep failing. */
+  readonly failingLoops?: readonly FailingLoop[];
   readonly leaderKnown: boolean;
   /** Set while this node leads and rarely holds its lease, or follows and lags. */
   readonly ofConsensus?: Finding | null;
@@ -34,8 +41,16 @@ export interface AgentStats {
   readonly corrupt?: boolean;
 }
 
+function loopFindings(loops: readonly FailingLoop[]): Finding[] {
+  const [first] = loops;
+  if (first === undefined) return [];
+  const names = listOf(loops.map(({ name }) => name));
+  const detail = `the background work ${names} keeps failing: ${first.lastError?.detail}`;
+  return [{ code: 'loop-failing', detail }];
+}
+
 export function agentComponent(stats: AgentStats): Component {
-  const findings: Finding[] = [...(stats.files ?? [])];
+  const findings: Finding[] = [...(stats.files ?? []), ...loopFindings(stats.failingLoops ?? [])];
   if (!stats.storeWritable)
     findings.push({ code: 'store-not-writable', detail: 'the log or catalog cannot be written' });
   else if (stats.diskTrouble) findings.push({ code: 'disk-stalled', detail: stats.diskTrouble });

@@ -24,6 +24,7 @@ export const deductions = {
   'block-damaged': 10,
   'file-unusable': 20,
   'handshakes-fail': 10,
+  'loop-failing': 10,
   'no-leader': 30,
   // The slow link may be another voter's, so this must not move the leadership.
   'leader-rarely-acts': 0,

@@ -1,13 +1,21 @@
 /**
- * Routes for the status page, members, metrics and tasks. They answer from local state and never
- * ask a peer.
+ * Routes for the status page, members, metrics, loops and tasks. They answer from local state and
+ * never ask a peer.
  */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
+import { type LoopRecord, loopRecords } from '../../system/loop-registry.ts';
+import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
 import { withFreshness } from '../server/fields.ts';
 import type { HttpMetrics } from '../server/http-metrics.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
+
+const loopRow = ({ lastRun: run, lastError: error, ...rest }: LoopRecord): Sent<'Loop'> => ({
+  ...rest,
+  lastRun: run && { at: timeText(run.atMs), tookMs: Math.round(run.tookMs) },
+  lastError: error && { at: timeText(error.atMs), code: error.code, detail: error.detail },
+});
 
 export function createStatusRoutes(
   agent: Pick<Agent, 'freshness' | 'member' | 'metrics' | 'status' | 'tasks'>,
@@ -75,6 +83,15 @@ export function createStatusRoutes(
           );
         return member;
       },
+    }),
+    route({
+      operationId: 'listLoops',
+      method: 'GET',
+      url: '/v1/loops',
+      summary: "This node's background work, each loop with its last run and its last error",
+      access: 'read',
+      answers: { 200: { description: 'The loops, by name', schema: 'LoopList' } },
+      handle: () => ({ loops: loopRecords().map(loopRow) }),
     }),
     route({
       operationId: 'listTasks',

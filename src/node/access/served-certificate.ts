@@ -51,6 +51,7 @@ export function watchCertificate(deps: CertificateDeps): WatchedCertificate {
   }
 
   const loop = createReconcileLoop({
+    name: 'reload-tls-certificate',
     periodMs: pollMs,
     run: async () => {
       const problem = await reload().then(() => null, errorText);

@@ -49,6 +49,7 @@ export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
   }
 
   const rounds = createReconcileLoop({
+    name: 'read-trust-records',
     periodMs,
     gatherMs: apartMs,
     apartMs,

@@ -137,6 +137,7 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
   }
 
   const rounds = createReconcileLoop({
+    name: 'compare-clocks',
     periodMs: roundMs,
     run: round,
     onFailure: (error) => deps.onFailure('the clocks were not compared', error),

@@ -151,6 +151,7 @@ export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
   }
 
   const loop = createReconcileLoop({
+    name: 'raise-state-version',
     periodMs,
     run,
     sleeps: () => !isOnTrial && recordedReleases.every(isRecorded),

@@ -170,6 +170,7 @@ export function createHandOver(deps: HandOverDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'take-over-cluster-pins',
     periodMs: roundMs,
     apartMs: roundMs,
     run: async () => {

@@ -118,6 +118,7 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   const onFailure = (error: unknown): unknown =>
     asAgentError(error).code === 'stopped' || deps.onFailure(error);
   const following = createReconcileLoop({
+    name: 'update-local-index',
     periodMs: 60_000,
     gatherMs: 250,
     apartMs: 500,
@@ -130,6 +131,7 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   following.start();
 
   const retrying = createReconcileLoop({
+    name: 'retry-index-packs',
     periodMs: packRetryMs,
     gatherMs: packRetryMs,
     apartMs: packRetryMs,

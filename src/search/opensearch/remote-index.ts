@@ -189,6 +189,7 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
   }
 
   const following = createReconcileLoop({
+    name: 'update-opensearch',
     periodMs: 1000,
     gatherMs: 50,
     apartMs: 250,

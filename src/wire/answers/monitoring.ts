@@ -79,3 +79,13 @@ export const SettingChange = z.object({
   node: text,
 });
 export const SettingChangeList = z.object({ changes: z.array(SettingChange) });
+
+export const Loop = z.object({
+  name: text,
+  runs: int,
+  lastRun: z.object({ at: time, tookMs: int }).nullable(),
+  lastError: z.object({ at: time, code: text, detail: text }).nullable(),
+  failures: int.describe('The rounds in a row that have failed'),
+  keepsFailing: flag.describe('Five or more have, for two minutes; this is a health reason'),
+});
+export const LoopList = z.object({ loops: z.array(Loop) });

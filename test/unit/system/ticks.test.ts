@@ -37,7 +37,13 @@ test('a task may cancel itself and another of the same tick', () => {
 test('a loop sleeps until it is triggered or woken', async () => {
   const run = vi.fn(async () => 0);
   const sleeps = vi.fn(() => true);
-  const loop = createReconcileLoop({ periodMs: 1000, run, sleeps, onFailure: vi.fn() });
+  const loop = createReconcileLoop({
+    name: 'test',
+    periodMs: 1000,
+    run,
+    sleeps,
+    onFailure: vi.fn(),
+  });
   loop.start();
   await vi.advanceTimersByTimeAsync(5000);
   expect(vi.getTimerCount()).toBe(0);

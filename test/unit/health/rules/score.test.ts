@@ -63,6 +63,14 @@ const alone: [ReasonCode, () => Component][] = [
   ['store-not-writable', () => agentComponent({ ...fineAgent, storeWritable: false })],
   ['disk-stalled', () => agentComponent({ ...fineAgent, diskTrouble: 'it has hung' })],
   ['packets-lost', () => meshComponent(fineMesh, { code: 'packets-lost', detail: 'to b' })],
+  [
+    'loop-failing',
+    () =>
+      agentComponent({
+        ...fineAgent,
+        failingLoops: [{ name: 'a', lastError: { detail: 'no answer' } }],
+      }),
+  ],
   ['event-loop-slow', () => agentComponent({ ...fineAgent, loopLagMs: 250 })],
   ['event-loop-stalled', () => agentComponent({ ...fineAgent, loopLagMs: 1000 })],
   ['content-failed', () => agentComponent({ ...fineAgent, contentFailed: true })],
