@@ -175,12 +175,13 @@ export const targets: readonly Target[] = [
     except: /block\.bytes|bytesMax|beyond/,
     tests: editTests('copies', 'editor', 'holes'),
   },
+  { file: 'src/replication/holder/lease.ts', tests: [leases] },
   { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
   { file: 'src/catalog/name-lineage.ts', tests: ['test/unit/catalog/name-lineage.test.ts'] },
   {
     file: 'src/replication/holder/leases.ts',
     // What decides that a copy may go.
-    only: /isReleased\(|isOpen\(lease\)\) return|lag === |isCatchingUp|rehashes|lease\.index < |isSpent\(/,
+    only: /isReleased\(|isOpen\(lease, .*\) return|lag === |isCatchingUp|rehashes|fenceBelow\(|isSpent\(/,
     tests: [leases],
   },
   { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor', 'holes') },

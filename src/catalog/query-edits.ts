@@ -123,6 +123,7 @@ export interface LeasedPin {
 }
 
 export interface LeasedName extends NameState {
+  readonly name: string;
   readonly isAllocated: boolean;
   readonly lineage: Lineage;
   /** The successors in `lineage` that are allocated to the peer. */
@@ -152,7 +153,7 @@ function leasedNameOf(db: DatabaseSync, name: string, peer: PeerId): LeasedName 
   const lineage = lineageOf(record, fenceOf(db).leases);
   const successors = lineage.branches.flatMap(({ end, restored }) => [end, ...restored]);
   const allocated = successors.map((one) => one.cid).filter(isAllocated);
-  return { cid, version, isAllocated: isAllocated(cid), lineage, allocated };
+  return { name, cid, version, isAllocated: isAllocated(cid), lineage, allocated };
 }
 
 const page = z.array(z.string()).max(pageLimitMax);

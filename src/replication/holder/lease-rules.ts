@@ -1,45 +1,9 @@
-/** The record of a lease (leases.ts), and the rules that compare the leases of one name. */
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+/** The rules that compare the leases of one name (leases.ts). */
+import type { CidText, LogIndex } from '../../base/brand.ts';
 import { type NameState, originOf, successorOf } from '../../catalog/name-lineage.ts';
 import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
-
-export interface Lease {
-  /** The name whose later versions close it; empty if only the fence does. */
-  name: string;
-  /** 0 if no entry relies on it. */
-  index: LogIndex;
-  /** The catalog has shown that no further entry can rely on `index`. */
-  isFenced: boolean;
-  /** Until when each upload needs the copy. */
-  readonly uploads: Map<string, Ms>;
-  /** The calls that are storing the copy now. */
-  storing: number;
-  /** Counts the changes, so that no verdict rests on a read from before the last one. */
-  changes: number;
-  changedMs: Ms;
-  isStored: boolean;
-  /** The copy was seen complete, or may have been before this process started. */
-  wasComplete: boolean;
-  /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
-  isOfEpoch: boolean;
-  /** The re-hashes that are reading the copy for the leader. */
-  rehashes: number;
-  retention: Retention;
-  /** The copy is whole, and this node has no later state of its name. */
-  isLast: boolean;
-  /** `isLast` reflects the log up to this entry. */
-  judgedThrough: LogIndex;
-}
-
-/** Unless it is `kept`, the lease is closed and its copy has no pin. */
-type Retention =
-  | { readonly type: 'kept' }
-  | { readonly type: 'spent' }
-  /** The last state of its name here. It may go once others have `version` or a later one. */
-  | { readonly type: 'offered'; readonly version: LogIndex; readonly isLeft: boolean };
-
-export const kept: Retention = { type: 'kept' };
+import { indexOf, kept, type Lease, type Retention } from './lease.ts';
 
 /** What one read of the catalog and the store has shown of a lease. */
 export interface Observation {
@@ -51,6 +15,7 @@ export interface Observation {
 
 /** This node lacks the successor of a state (catalog/name-lineage.ts). */
 export interface Lag {
+  readonly name: string;
   /** The successor's version. */
   readonly version: LogIndex;
   /** Whether a move has left the state, so that the current version does not succeed it. */
@@ -71,16 +36,18 @@ export type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
  * which of them got its entry.
  */
 function newestOf(states: readonly Observation[]): Observation[] {
-  const newest = Math.max(...states.map(({ lease }) => lease.index));
-  return states.filter(({ lease }) => lease.index === newest);
+  const newest = Math.max(...states.map(({ lease }) => indexOf(lease)));
+  return states.filter(({ lease }) => indexOf(lease) === newest);
 }
 
 /** The newest complete state, and later ones that lack only damaged files. */
 function worthKeeping(states: readonly Observation[]): Observation[] {
   const complete = newestOf(states.filter(({ copy }) => copy?.state === 'pinned'));
-  const later = states.filter(({ lease }) => lease.index > (complete[0]?.lease.index ?? -1));
+  const later = states.filter(({ lease }) =>
+    complete.every((whole) => indexOf(lease) > indexOf(whole.lease)),
+  );
   // One damaged block, or a kubo that is down, must not cost the node all that it has.
-  const damaged = later.filter(({ lease }) => lease.wasComplete);
+  const damaged = later.filter(({ lease }) => lease.completeness !== 'never-whole');
   const withHoles = newestOf(later.filter(({ copy }) => copy?.lacksOnlyHoles));
   return [...complete, ...damaged, ...withHoles];
 }
@@ -96,14 +63,13 @@ export function successorsOf(current: LeasedName): NameState[] {
  */
 export function lastStatesOf(
   ofName: readonly Observation[],
-  current: LeasedName | null,
+  current: LeasedName,
   copies: ReadonlyMap<CidText, CopyStatus>,
 ): [Observation, Lag][] {
-  if (current === null) return [];
-  const { lineage, allocated } = current;
-  const own = ofName.filter(({ lease }) => originOf(lineage, lease.index) !== 'removed');
+  const { name, lineage, allocated } = current;
+  const own = ofName.filter(({ lease }) => originOf(lineage, indexOf(lease)) !== 'removed');
   const bySuccessor = Map.groupBy(own, ({ cid, lease }) =>
-    successorOf(lineage, { cid, index: lease.index }),
+    successorOf(lineage, { cid, index: indexOf(lease) }),
   );
   return [...bySuccessor].flatMap(([left, states]): [Observation, Lag][] => {
     const { cid, version } = left ?? current;
@@ -111,7 +77,8 @@ export function lastStatesOf(
     if (state === 'pinned') return [];
     const isAllocated = left === null ? current.isAllocated : allocated.includes(cid);
     // A holder that has no room for the difference must be able to make room.
-    const lag = { version, isLeft: left !== null, isCatchingUp: isAllocated && state !== 'failed' };
+    const isCatchingUp = isAllocated && state !== 'failed';
+    const lag = { name, version, isLeft: left !== null, isCatchingUp };
     return worthKeeping(states).map((seen) => [seen, lag]);
   });
 }
@@ -122,12 +89,9 @@ export function lastStatesOf(
  * So it finishes one, even if that loses its pin, and begins no other meanwhile. Returns the leases
  * that wait for this.
  */
-export function postponedOf(
-  ofName: readonly Observation[],
-  current: LeasedName | null,
-): Observation[] {
-  if (!current?.isAllocated) return [];
-  const byAge = ofName.toSorted((a, b) => a.lease.index - b.lease.index);
+export function postponedOf(ofName: readonly Observation[], current: LeasedName): Observation[] {
+  if (!current.isAllocated) return [];
+  const byAge = ofName.toSorted((a, b) => indexOf(a.lease) - indexOf(b.lease));
   const later = byAge.slice(byAge.findLastIndex(({ copy }) => copy?.state === 'pinned') + 1);
   const running = later.find(
     ({ copy }) => copy?.lastError === null && ['queued', 'fetching'].includes(copy.state),
@@ -146,5 +110,5 @@ export function retentionOf(
   if (verdict !== 'offer' || lag === undefined) return kept;
   // An offer keeps its version, or the leader's proof would never catch up with a busy name.
   if (retention.type === 'offered' && !retention.isLeft && !lag.isLeft) return retention;
-  return { type: 'offered', version: lag.version, isLeft: lag.isLeft };
+  return { type: 'offered', name: lag.name, version: lag.version, isLeft: lag.isLeft };
 }

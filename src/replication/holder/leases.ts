@@ -1,6 +1,6 @@
 /**
  * Keeps the copies that await their log entry, and the states of names, whose pins leave no
- * tombstone. Each has a lease, which the store records with the copy.
+ * tombstone. Each has a lease (lease.ts), which the store records with the copy.
  *
  * A lease is *open* while an entry may still rely on it. An editor leases a state under the log
  * index at which it read the name, and the catalog refuses its entry once the name has a later
@@ -15,6 +15,7 @@
  */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { LeasedName } from '../../catalog/query-edits.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
 import {
@@ -27,9 +28,24 @@ import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
 import {
+  adoptState,
+  fenceBelow,
+  isOpen,
+  joinEpoch,
   kept,
-  type Lag,
   type Lease,
+  nameOf,
+  newLease,
+  noteLastState,
+  noteWhole,
+  relyOn,
+  restore,
+  retain,
+  storedTermsOf,
+  touch,
+} from './lease.ts';
+import {
+  type Lag,
   lastStatesOf,
   type Observation,
   postponedOf,
@@ -99,55 +115,17 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   let restsAt: LogIndex | null = null;
 
   function changed(cid: CidText): Lease {
-    const lease = leases.get(cid) ?? {
-      name: '',
-      index: 0,
-      isFenced: true,
-      uploads: new Map(),
-      storing: 0,
-      changes: 0,
-      changedMs: 0,
-      isStored: false,
-      wasComplete: false,
-      isOfEpoch: true,
-      rehashes: 0,
-      retention: kept,
-      isLast: false,
-      judgedThrough: context.appliedIndex(),
-    };
+    const lease = leases.get(cid) ?? newLease(context.appliedIndex());
     leases.set(cid, lease);
-    lease.changes += 1;
-    lease.changedMs = runtime.nowMs();
-    lease.retention = kept;
+    touch(lease, runtime.nowMs());
     restsAt = null;
     return lease;
   }
 
-  function isOpen({ isFenced, storing, uploads }: Lease): boolean {
-    for (const [id, untilMs] of uploads) if (untilMs <= runtime.nowMs()) uploads.delete(id);
-    return !isFenced || storing > 0 || uploads.size > 0;
-  }
-
-  /** An entry may now rely on the lease, besides any that could before. */
-  function relyOn(lease: Lease, name: string, index: LogIndex): void {
-    const isAlone = lease.isFenced || !lease.isOfEpoch;
-    lease.name = isAlone || lease.name === name ? name : '';
-    lease.index = isAlone ? index : Math.max(lease.index, index);
-    lease.isFenced = false;
-    lease.isOfEpoch = true;
-  }
-
   function* load(): Procedure {
     for (const stored of yield* runtime.call('store.leases', { epoch: context.epoch() })) {
-      if (leases.get(stored.cid)?.isStored) continue;
-      const lease = changed(stored.cid);
-      if (stored.index > 0) relyOn(lease, stored.name, stored.index);
-      // The entry of an interrupted add may still be on its way.
-      else lease.uploads.set('', runtime.nowMs() + leaseMs);
-      lease.isStored = true;
-      lease.wasComplete = true;
-      lease.isOfEpoch = stored.isOfEpoch;
-      lease.judgedThrough = 0;
+      const isNews = (leases.get(stored.cid)?.row ?? 'missing') === 'missing';
+      if (isNews) restore(changed(stored.cid), stored, runtime.nowMs() + leaseMs);
     }
     isLoaded = true;
   }
@@ -156,11 +134,10 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     dag: Pick<Prepare, 'cid' | 'blocks' | 'more' | 'holes'>,
     lease: Lease,
   ): Procedure<CopyStatus> {
-    const { name, index } = lease;
     lease.storing += 1;
     try {
-      const copy = yield* runtime.call('store.prepare', { ...dag, lease: { name, index } });
-      lease.isStored = true;
+      const copy = yield* runtime.call('store.prepare', { ...dag, lease: storedTermsOf(lease) });
+      if (lease.row === 'missing') lease.row = 'stored';
       return copy;
     } finally {
       lease.storing -= 1;
@@ -173,7 +150,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     while (deps.isUnpinning(cid)) yield* runtime.sleep(firstPollMs);
     const lease = changed(cid);
     if ('upload' in wantedBy) lease.uploads.set(wantedBy.upload, runtime.nowMs() + wantedBy.forMs);
-    else relyOn(lease, wantedBy.name, wantedBy.index);
+    else relyOn(lease, wantedBy);
     const first = yield* store({ cid, blocks, more, holes }, lease);
     // The store tries a failed copy again, so only a further failure is news.
     const isComing = ({ state, attempts, lacksOnlyHoles }: CopyStatus): boolean => {
@@ -195,7 +172,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   /** Groups the leases into pages, and keeps those of one name together where they fit. */
   function pagesOfLeases(): Entry[][] {
     const pages: Entry[][] = [];
-    for (const group of Map.groupBy(leases, ([, { name }]) => name).values()) {
+    for (const group of Map.groupBy(leases, ([, lease]) => nameOf(lease)).values()) {
       const last = pages.at(-1);
       if (last !== undefined && last.length + group.length <= limits.leases) last.push(...group);
       else
@@ -213,11 +190,13 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }> {
     const before = page.map(([, { changes }]) => changes);
     const cids = page.map(([cid]) => cid);
-    const names = [...new Set(page.flatMap(([, { name }]) => name || []))];
-    if (page.some(([, { isOfEpoch }]) => !isOfEpoch)) yield* runtime.call('catalog.catchUp', null);
+    const names = [...new Set(page.flatMap(([, lease]) => nameOf(lease) ?? []))];
+    if (page.some(([, { row }]) => row === 'other-epoch'))
+      yield* runtime.call('catalog.catchUp', null);
     const facts = yield* query('leases.facts', { peer: self, cids, names });
-    const currentOf = new Map(names.map((name, at) => [name, facts.names[at] ?? null]));
-    const successors = facts.names.flatMap((current) => (current ? successorsOf(current) : []));
+    const existing = facts.names.filter((current) => current !== null);
+    const currentOf = new Map<string | null, LeasedName>(existing.map((one) => [one.name, one]));
+    const successors = existing.flatMap(successorsOf);
     const asked = new Set([...cids, ...successors.map(({ cid }) => cid)]);
     const held = yield* runtime.call('store.pinsOf', { cids: [...asked] });
     const copies = new Map(held.map((copy) => [copy.cid, copy]));
@@ -230,28 +209,24 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       return false;
     });
     for (const { lease } of seen)
-      lease.isFenced ||=
-        lease.index < Math.max(facts.fence, currentOf.get(lease.name)?.version ?? 0);
-    for (const { lease, copy } of all) lease.wasComplete ||= copy?.state === 'pinned';
-    const byName = Map.groupBy(all, ({ lease }) => lease.name);
-    const lastStates = [...byName].flatMap(([name, ofName]) =>
-      lastStatesOf(ofName, currentOf.get(name) ?? null, copies),
-    );
-    const postponed = [...byName].flatMap(([name, ofName]) =>
-      postponedOf(ofName, currentOf.get(name) ?? null),
-    );
+      fenceBelow(lease, Math.max(facts.fence, currentOf.get(nameOf(lease))?.version ?? 0));
+    for (const { lease, copy } of all) if (copy?.state === 'pinned') noteWhole(lease);
+    const byName = Map.groupBy(all, ({ lease }) => nameOf(lease));
+    const statesOf = ({ name }: LeasedName): Observation[] => byName.get(name) ?? [];
+    const lastStates = existing.flatMap((one) => lastStatesOf(statesOf(one), one, copies));
+    const postponed = existing.flatMap((one) => postponedOf(statesOf(one), one));
     return { seen, lastStates: new Map(lastStates), postponed: new Set(postponed) };
   }
 
   function verdictOf({ cid, lease, pin, copy }: Observation, lag: Lag | undefined): Verdict {
     if (pin?.isState && (pin.isAllocated || copy !== undefined)) {
-      if (lease.isStored && lease.isOfEpoch && copy !== undefined) return 'keep';
+      if (lease.row === 'stored' && copy !== undefined) return 'keep';
       return runtime.nowMs() - lease.changedMs >= fetchAfterMs ? 'store' : 'wait';
     }
     // The tombstone of an earlier pin must not decide a drop that began before this pin.
     if (deps.isDropping(cid) && lease.retention.type === 'kept') return 'wait';
-    if (!lease.isOfEpoch) return 'end';
-    if (isOpen(lease)) return 'wait';
+    if (lease.row === 'other-epoch') return 'end';
+    if (isOpen(lease, runtime.nowMs())) return 'wait';
     if (pin !== null || copy === undefined) return 'end';
     if (lag === undefined) return 'spend';
     // A holder without room tries each new state again, which must not take its offer back.
@@ -268,21 +243,22 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
     for (const [verdict, group] of by)
       for (const one of group)
-        one.lease.retention = retentionOf(one.lease, verdict, lastStates.get(one));
-    for (const one of seen) one.lease.isLast = lastStates.has(one) && one.copy?.state === 'pinned';
+        retain(one.lease, retentionOf(one.lease, verdict, lastStates.get(one)), runtime.nowMs());
+    for (const one of seen)
+      noteLastState(one.lease, lastStates.has(one) && one.copy?.state === 'pinned');
     for (const [, lease] of page) lease.judgedThrough = readIndex;
     if (
       lastStates.size > 0 ||
       by.has('wait') ||
       by.has('store') ||
-      seen.some(({ lease }) => isOpen(lease))
+      seen.some(({ lease }) => isOpen(lease, runtime.nowMs()))
     )
       restsAt = null;
     const ended = cidsOf('end');
     for (const cid of ended) leases.delete(cid);
     deps.recheck([...ended, ...cidsOf('spend')]);
     const work: Procedure<unknown>[] = (by.get('store') ?? []).flatMap(({ cid, lease }) => {
-      lease.isOfEpoch = true;
+      joinEpoch(lease);
       return lease.storing > 0 || deps.isUnpinning(cid) ? [] : store({ cid, blocks: [] }, lease);
     });
     if (ended.length > 0) work.push(runtime.call('store.endLeases', { cids: ended }));
@@ -292,12 +268,11 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
 
   /** Makes sure that no entry comes for the states that have waited too long. */
   function* fenceOff(seen: readonly Observation[]): Procedure {
-    const isOverdue = ({ isFenced, isOfEpoch, changedMs, index }: Lease): boolean =>
-      !isFenced &&
-      isOfEpoch &&
-      runtime.nowMs() - changedMs >= leaseMs &&
-      index <= context.appliedIndex();
-    const indexes = seen.flatMap(({ lease }) => (isOverdue(lease) ? lease.index : []));
+    const indexes = seen.flatMap(({ lease: { reliance, row, changedMs } }) => {
+      if (reliance.type !== 'awaited' || row === 'other-epoch') return [];
+      const isOverdue = runtime.nowMs() - changedMs >= leaseMs;
+      return isOverdue && reliance.index <= context.appliedIndex() ? reliance.index : [];
+    });
     if (indexes.length === 0 || context.leader() === null) return;
     const leases = Math.max(...indexes) + 1;
     yield* runtime.call('propose', { type: 'edit.fence', leases, tickets: 0 });
@@ -324,24 +299,25 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
 
   function offered({ isLeft }: { readonly isLeft: boolean }): LastState[] {
     const states: LastState[] = [];
-    for (const [cid, { name, retention }] of leases)
+    for (const [cid, { retention }] of leases)
       if (retention.type === 'offered' && retention.isLeft === isLeft)
-        states.push({ cid, name, version: retention.version });
+        states.push({ cid, name: retention.name, version: retention.version });
     return states.slice(0, lastStatesMax);
   }
 
   function lags(): NameLag[] {
     const states: NameLag[] = [];
-    for (const [cid, { name, index, isLast, isFenced }] of leases)
-      if (isLast && isFenced) states.push({ name, cid, index });
+    for (const [cid, { reliance, completeness }] of leases)
+      if (completeness === 'last-state' && reliance.type === 'fenced' && reliance.name !== null)
+        states.push({ name: reliance.name, cid, index: reliance.index });
     return states.slice(0, lastStatesMax);
   }
 
   function lagsThrough(): LogIndex | null {
     if (!isLoaded) return 0;
     let through = Infinity;
-    for (const { name, judgedThrough } of leases.values())
-      if (name !== '') through = Math.min(through, judgedThrough);
+    for (const lease of leases.values())
+      if (nameOf(lease) !== null) through = Math.min(through, lease.judgedThrough);
     return through === Infinity ? null : through;
   }
 
@@ -368,15 +344,13 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     adopt: ({ cid, name, createdIndex }) => {
       const known = leases.get(cid);
       if (known !== undefined && known.retention.type === 'kept') return;
-      const lease = changed(cid);
-      lease.name = name;
-      lease.index = createdIndex - 1;
+      adoptState(changed(cid), { name, index: createdIndex - 1 });
     },
     protects: (cid, isPinned) => {
       const lease = leases.get(cid);
       if (!isLoaded) return true;
       if (lease === undefined) return false;
-      return isPinned ? isOpen(lease) : lease.rehashes > 0 || !isSpent(cid);
+      return isPinned ? isOpen(lease, runtime.nowMs()) : lease.rehashes > 0 || !isSpent(cid);
     },
     isSpent,
     offered,

@@ -51,7 +51,7 @@ export const editBugs: readonly PlantedBug[] = [
       {
         file: 'replication/holder/leases.ts',
         find: "yield* runtime.call('propose', { type: 'edit.fence', leases, tickets: 0 });",
-        replace: 'for (const { lease } of seen) lease.isFenced ||= lease.index < leases;',
+        replace: 'for (const { lease } of seen) fenceBelow(lease, leases);',
       },
     ],
   },
@@ -187,9 +187,9 @@ export const editBugs: readonly PlantedBug[] = [
     directed: 'a lease of another epoch deletes nothing',
     edits: [
       {
-        file: 'replication/holder/leases.ts',
-        find: 'lease.isOfEpoch = stored.isOfEpoch;',
-        replace: '',
+        file: 'replication/holder/lease.ts',
+        find: "stored.isOfEpoch ? 'stored' : 'other-epoch'",
+        replace: "'stored'",
       },
     ],
   },
@@ -199,9 +199,9 @@ export const editBugs: readonly PlantedBug[] = [
     directed: 'an add that a crash has cut off leaves no copy',
     edits: [
       {
-        file: 'replication/holder/leases.ts',
-        find: "lease.uploads.set('', runtime.nowMs() + leaseMs)",
-        replace: "lease.uploads.set('', 0)",
+        file: 'replication/holder/lease.ts',
+        find: 'lease.uploads.set(interruptedAdd, addEndsMs)',
+        replace: 'lease.uploads.set(interruptedAdd, 0)',
       },
     ],
   },

@@ -215,6 +215,44 @@ test('a state without an entry stays, and the holder asks for a fence after the 
 });
 
 test.each([
+  ['a late request of an earlier editor', 'home'],
+  ['the request of another name', 'other'],
+])('a state stays for its entry despite %s, whose own entry cannot come', (_, name) => {
+  const { ask, catalog, copies, settle, held, seen, pass } = setUp({});
+  const blocks = [{ cid: 'shared', bytes: new Uint8Array() }];
+  const early = catalog.appliedIndex();
+  const read = catalog.edit('home', pinRecord('base', ['other']));
+  ask('prepare', { cid: 'shared', blocks, wantedBy: { name: 'home', index: read } });
+  ask('prepare', { cid: 'shared', blocks, wantedBy: { name, index: early } });
+  if (name !== 'home') catalog.edit(name, pinRecord('rival', ['other']));
+  // With the current state of both names here, nothing but the lease keeps the copy.
+  for (const cid of ['base', 'rival']) copies.set(cid, pinStatus(cid));
+  settle();
+  expect(held()).toContain('shared');
+  pass(leaseMs);
+  expect(seen.fences[0]).toBe(read + 1);
+});
+
+test('the stored leases of an add, of one name and of several names all open', () => {
+  const leases = {
+    added: { name: '', index: 0 },
+    shared: { name: '', index: 8 },
+    state: { name: 'home', index: 5 },
+  };
+  const { catalog, copies, applied, pass, seen } = startHolder({
+    held: Object.keys(leases),
+    leases,
+  });
+  catalog.edit('home', pinRecord('new', ['other']));
+  applied();
+  pass(10_000);
+  expect([...copies.keys()]).toEqual(['added', 'shared', 'state']);
+  expect(seen.reports.at(-1)?.lags).toEqual([{ name: 'home', cid: 'state', index: 5 }]);
+  pass(leaseMs);
+  expect([[...copies.keys()], seen.fences[0]]).toEqual([['shared', 'state'], 9]);
+});
+
+test.each([
   ['pinned', ['first', 'third']],
   ['unavailable', ['third']],
 ] as const)('a new holder fetches no further state until its first is %s', (state, expected) => {
@@ -246,8 +284,9 @@ test('a holder reports its last whole state for as long as it lacks the current 
 
 test('only a holder postpones states, and only those that it has yet to begin', () => {
   const pin = { isState: true, isAllocated: true };
-  const running = { cid: 'a', lease: { index: 1 }, pin, copy: pinStatus('a', 'fetching') };
-  const missing = { cid: 'b', lease: { index: 2 }, pin, copy: undefined };
+  const leaseAt = (index: number) => ({ reliance: { type: 'fenced', name: 'home', index } });
+  const running = { cid: 'a', lease: leaseAt(1), pin, copy: pinStatus('a', 'fetching') };
+  const missing = { cid: 'b', lease: leaseAt(2), pin, copy: undefined };
   const postponed = (isAllocated: boolean) =>
     postponedOf([running, missing] as Observation[], { isAllocated } as LeasedName);
   expect([postponed(true), postponed(false)]).toEqual([[missing], []]);
