@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
@@ -74,6 +75,23 @@ function versionsOf(count: number, width: number) {
   );
   return { roots: roots as [Block, Block, ...Block[]], shared: files[1]?.[1] as Block };
 }
+
+test('a running collection spares the blocks of content that is pinned again', async () => {
+  const junk = folder(Array.from({ length: 600 }, (_, i) => file(`junk ${i}`)));
+  // Large blocks are files. So the pin's own walk waits at each level, and the collection passes it.
+  const longName = 'n'.repeat(20_000);
+  let deep = file('at the bottom');
+  for (let level = 0; level < 100; level++) deep = noted(folderBlock({ [longName]: deep }));
+  const node = await place.openHere('a');
+  for (const root of [junk, deep]) await add(node, root);
+  for (const root of [junk, deep]) await node.engine.unpin(`${root.cid}`);
+  const stored = rowsOf(node, 'blocks');
+  const collecting = node.engine.collectGarbage();
+  while (rowsOf(node, 'blocks') === stored) await nextTurn();
+  node.engine.pin(`${deep.cid}`);
+  expect((await collecting).blocks).toBe(nodesOf(junk).length);
+  expect(nodesOf(deep).filter((block) => !isStored(node.dir, block))).toEqual([]);
+});
 
 describe('a new version', () => {
   test('is added and fetched without a read of the blocks that it shares', async () => {
