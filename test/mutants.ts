@@ -175,7 +175,10 @@ export const targets: readonly Target[] = [
     except: /block\.bytes|bytesMax|beyond/,
     tests: editTests('copies', 'editor', 'holes'),
   },
-  { file: 'src/replication/holder/lease.ts', tests: [leases] },
+  {
+    file: 'src/replication/holder/lease.ts',
+    tests: ['test/unit/replication/holder/lease.test.ts', leases],
+  },
   { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
   { file: 'src/catalog/name-lineage.ts', tests: ['test/unit/catalog/name-lineage.test.ts'] },
   {
