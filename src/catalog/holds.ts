@@ -1,9 +1,9 @@
 /**
- * Records who wants a pin besides a user. A CID that pinning requests, names or shares hold has one
- * reserved row. It counts the holds, and has the version of the pin that the first of them made.
- * The pin goes with the last hold only at that version, so a pin that was made or changed in any
- * other way stays. Release 0.2.0 uses the same row for its requests and drops fields that it does
- * not know, so the names that have a hold are listed in a second row.
+ * Records who wants a pin besides a user. A CID that pinning requests, names, shares or stranded
+ * states hold has one reserved row. It counts the holds, and has the version of the pin that the
+ * first of them made. The pin goes with the last hold only at that version, so a pin that was made
+ * or changed in any other way stays. Release 0.2.0 uses the same row for its requests and drops
+ * fields that it does not know, so the names that have a hold are listed in a second row.
  *
  * Each function returns commands for a batch. They fail if the count has changed since it was read.
  */
@@ -143,6 +143,10 @@ export function holdForName(holds: Holds, put: PinPut, name: string): SimpleComm
 export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
   holdFirmly(holds, put, { requests: holds.count + 1, shares: holds.shares + 1 });
 
+/** The pin loses the kind `state`, so its holders end their leases. `pin rm` removes it. */
+export const holdForStrandedState = (holds: Holds, put: PinPut): SimpleCommand[] =>
+  holdFirmly(holds, put, { requests: holds.count + 1 });
+
 /** A temporary pin is nobody's, so the name takes it over with the fields of `put`. */
 export function holdTemporary(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
   return [
@@ -153,7 +157,7 @@ export function holdTemporary(holds: Holds, put: PinPut, name: string): SimpleCo
 }
 
 export interface Release {
-  /** The name whose hold ends; a request's or a share's if there is none. */
+  /** The name whose hold ends; another kind of hold if there is none. */
   readonly name?: string;
   readonly isShare?: boolean;
   readonly keepPin?: boolean | undefined;

@@ -75,6 +75,7 @@ import {
   placementsUnsettled,
 } from './query-placements.ts';
 import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
+import { namesStranded } from './query-stranded.ts';
 import { treeSearched } from './tree.ts';
 import { uploadsEnded, uploadsPartBytes } from './upload-rows.ts';
 
@@ -133,6 +134,7 @@ const table = {
   'names.heads': namesHeads,
   'names.busy': namesBusy,
   'names.successions': namesSuccessions,
+  'names.stranded': namesStranded,
   'drains.seals': drainSeals,
   'uploads.partBytes': uploadsPartBytes,
   'uploads.ended': uploadsEnded,

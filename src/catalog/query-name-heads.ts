@@ -7,6 +7,7 @@ import { allNames, type NameRecord, type NameVersion, namesGet, namesMax } from 
 import { defineQuery } from './query.ts';
 import { fenceOf } from './query-edits.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
+import { hasStrandedRow } from './stranded-states.ts';
 
 export interface NameHead {
   readonly name: string;
@@ -32,6 +33,13 @@ function headOf(db: DatabaseSync, { name, versions }: NameRecord): NameHead | nu
   return pin && { name, pin, states, isEdited: current.edit !== undefined };
 }
 
+/** The head of the name, or with `left` that earlier version in its place. */
+export function headAt(db: DatabaseSync, record: NameRecord, left?: NameVersion): NameHead | null {
+  if (left === undefined) return headOf(db, record);
+  const head = headOf(db, { ...record, versions: [left] });
+  return head && { ...head, isLeft: true };
+}
+
 const names = z.array(z.string()).max(namesMax);
 
 /** Leaves out the names that do not exist. */
@@ -49,6 +57,8 @@ export interface Succession {
   readonly origin: Origin;
   /** Whether the state itself has a pin. */
   readonly isPinned: boolean;
+  /** Whether it is held as a stranded state, which outlasts the name's versions. */
+  readonly isStranded: boolean;
 }
 
 const keptState = z.object({ name: z.string(), cid: z.string().optional(), index: z.int() });
@@ -60,11 +70,12 @@ function successionOf(db: DatabaseSync, state: z.infer<typeof keptState>): Succe
   const lineage = lineageOf(record, fenceOf(db).leases);
   const successor = successorOf(lineage, state);
   const left = record.versions.find(({ version }) => version === successor?.version);
-  const head = headOf(db, left === undefined ? record : { ...record, versions: [left] });
+  const head = headAt(db, record, left);
   const isPinned = cid !== undefined && pinsGet(db, { cid }) !== null;
+  const isStranded = cid !== undefined && hasStrandedRow(db, { name, cid });
   const isVersion = record.versions.some((one) => one.cid === cid);
   const origin = isVersion ? 'own' : originOf(lineage, index);
-  return head && { head: left === undefined ? head : { ...head, isLeft: true }, origin, isPinned };
+  return head && { head, origin, isPinned, isStranded };
 }
 
 /** Has the order of the question, and null for a name that does not exist. */

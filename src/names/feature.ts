@@ -20,6 +20,7 @@ import { createIpnsSources } from './ipns/sources.ts';
 import { createNameUpkeep } from './ipns/upkeep.ts';
 import { createOldVersions } from './old-versions.ts';
 import { releaseOldVersions } from './releases.ts';
+import { strandedOf } from './survivors.ts';
 import { createTicketExpiry } from './ticket-expiry.ts';
 
 const signEveryMs: Ms = 500;
@@ -61,6 +62,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     ...bound(deps, {
       history: historyOf,
       historyAt,
+      stranded: strandedOf,
       diff: diffOf,
       ruleConflict: ruleConflictOf,
     }),

@@ -9,6 +9,7 @@ import {
   type NameVersion,
   unexpiredCount,
 } from '../catalog/names.ts';
+import { cutOff } from '../catalog/stranded-states.ts';
 import { commit } from '../node/replica/commit.ts';
 import { localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
@@ -60,7 +61,11 @@ async function releaseSurplus(
     const { keep: count, keepForMs } = record.settings;
     if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
     const kept = now.versions.filter(({ version }) => !gone.has(version));
-    return planVersionRelease(deps, now, { kept, confirmMany: true });
+    const { value: stranded } = await deps.query('names.stranded', { name: now.name }, localRead);
+    const states = stranded.map(({ state }) => state);
+    const released = now.versions.filter(({ version }) => gone.has(version));
+    const commands = await planVersionRelease(deps, now, { kept, confirmMany: true });
+    return [...commands, ...cutOff(states, released)];
   });
 }
 

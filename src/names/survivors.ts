@@ -5,7 +5,10 @@
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { branchesOf } from '../catalog/name-lineage.ts';
-import type { NameRecord } from '../catalog/names.ts';
+import { versionOf } from '../catalog/name-versions.ts';
+import { type NameRecord, shownVersions } from '../catalog/names.ts';
+import type { StrandedState } from '../catalog/stranded-states.ts';
+import { localRead } from '../pins/api.ts';
 import { pinNow } from '../pins/listing.ts';
 import type { SurvivorsAnswer } from '../wire/node-message.ts';
 import type { NameDeps } from './api.ts';
@@ -61,6 +64,32 @@ export async function rollbackTargetOf(
     if ((await pinNow(deps, cid))?.verified) return { cid };
   if (!newest.isOwn) throw unproved(name, newest);
   return { cid: newest.cid, index: newest.index };
+}
+
+/**
+ * The stranded states that the history shows, newest first. One that may belong to a removed name
+ * is never offered.
+ */
+export async function strandedOf(
+  deps: Pick<NameDeps, 'query'>,
+  { name, versions }: NameRecord,
+): Promise<StrandedState[]> {
+  const { value: all } = await deps.query('names.stranded', { name }, localRead);
+  const shown = new Set(shownVersions(versions).map(({ cid }) => cid));
+  return all.flatMap(({ state, holds, origin }) =>
+    origin === 'own' && holds.pin !== null && !shown.has(state.cid) ? state : [],
+  );
+}
+
+/** The CID of a version or a stranded state; by default that of the previous version. */
+export async function cidOfVersion(
+  deps: Pick<NameDeps, 'query'>,
+  record: NameRecord,
+  version: LogIndex | undefined,
+): Promise<CidText> {
+  const { value: all } = await deps.query('names.stranded', { name: record.name }, localRead);
+  const found = all.find(({ state, origin }) => state.version === version && origin === 'own');
+  return found?.holds.pin?.cid ?? versionOf(record, version).cid;
 }
 
 /** The index of the last state with this CID, if the status names it. */

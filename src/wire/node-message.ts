@@ -222,7 +222,7 @@ const summarySchema = z.object({
   outsideRule: z.int().min(0).optional(),
   /** The newest states of the names whose current one no running node has. Absent if none. */
   stranded: z.array(reportedLagSchema).max(lastStatesMax).optional(),
-  /** Further states that are all that is left, and that no rollback reaches. Absent if none. */
+  /** Further stranded states, which a plain rollback does not reach. Absent if none. */
   detached: z.array(reportedLagSchema).max(lastStatesMax).optional(),
   fetching: z.int().min(0),
   /** What the copies that are being fetched still lack. Absent if nothing. */
@@ -352,7 +352,10 @@ export const survivorsAnswerSchema = z.looseObject({
    * `absent`: no running node has it, but a member is down. `lost`: no member has it.
    */
   state: z.enum(['held', 'unknown', 'absent', 'lost']),
-  /** The last states that it succeeds, newest first. `isOwn`: it is not of a removed name. */
+  /**
+   * The last states that it succeeds, newest first. `isOwn`: it is not of a removed name.
+   * `isPinned`: the leader has pinned it as a stranded state.
+   */
   states: z
     .array(reportedLagSchema.extend({ isOwn: z.boolean(), isPinned: z.boolean() }))
     .max(lastStatesMax),

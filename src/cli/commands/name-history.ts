@@ -37,6 +37,18 @@ function versionsText({ versions, previous }: NameHistory): string {
   return tableOf(['VERSION', 'CID', 'CREATED', 'PIN', 'PUBLIC', 'CHANGES'], rows, optional);
 }
 
+function strandedText({ name, stranded = [] }: NameHistory): string {
+  if (stranded.length === 0) return '';
+  const rows = stranded.map(({ version, cid, pinnedAt }) => [version, cid, pinnedAt]);
+  return [
+    '\n',
+    wrapped('Stranded states, whose later edits are lost. They are possibly unacknowledged:\n'),
+    tableOf(['VERSION', 'CID', 'PINNED'], rows),
+    `To take one: bellwether name rollback ${name} --to VERSION\n`,
+    'To discard one: bellwether pin rm CID\n',
+  ].join('');
+}
+
 function pathText({ versions }: NameHistory): string {
   const rows = versions.map((one, at) => [
     one.version,
@@ -69,6 +81,8 @@ export async function history(context: Context): Promise<void> {
     : client.getNameHistory({ name, path: path || undefined }));
   const below = path.replace(/\/+$/, '');
   warnIfStale(context, [answer.staleMs]);
-  print(answer, () => (below === '' ? versionsText(answer) : pathText(answer)));
+  print(answer, () =>
+    below === '' ? versionsText(answer) + strandedText(answer) : pathText(answer),
+  );
   if (below !== '' && !json && io.screen) io.err(adviceOn(answer, below));
 }

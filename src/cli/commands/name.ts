@@ -93,8 +93,9 @@ async function rollback(context: Context): Promise<void> {
   const { to, ifVersion: expectedVersion } = context.options as Options;
   const name = nameIn(context);
   if ((await currentOf(context, name))?.public) {
-    const { versions } = await context.client.getNameHistory({ name });
-    const earlier = to === undefined ? versions[1] : versions.find(({ version }) => version === to);
+    const { versions, stranded = [] } = await context.client.getNameHistory({ name });
+    const all = [...versions, ...stranded];
+    const earlier = to === undefined ? versions[1] : all.find(({ version }) => version === to);
     if (earlier !== undefined) await guardStored(context, earlier.cid);
   }
   const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });

@@ -2927,7 +2927,7 @@ export interface Replication {
   outsideRule?: number;
   /** The newest state of each name whose current one no running node has */
   stranded?: ReplicationStranded[];
-  /** States that are all that is left of some edits, and that no rollback reaches */
+  /** Pinned states whose later edits are lost, and that a plain rollback does not reach */
   detached?: ReplicationStranded[];
   fetching: number;
   /** What those copies still lack; absent if nothing */
@@ -3481,6 +3481,15 @@ export interface NameHistory {
     cid: string;
     until: string;
   } | null;
+  /**
+   * States whose later edits are lost, newest first. They may have edits that were never
+   * acknowledged. A rollback takes their `version`. Absent if none
+   */
+  stranded?: {
+    version: number;
+    cid: string;
+    pinnedAt: string;
+  }[];
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */

@@ -217,7 +217,11 @@ export function createNameRoutes(
         const versions = await published.mark(kept);
         const previous = shownFallback(fallbackOf(record));
         const { keep } = record.settings;
-        return withFreshness(exchange.reply, fresh, { name, keep, versions, previous });
+        const stranded = (await names.stranded(record)).map(({ version, cid, atMs }) => {
+          return { version, cid, pinnedAt: timeText(atMs) };
+        });
+        const body = { name, keep, versions, previous, ...(stranded.length > 0 && { stranded }) };
+        return withFreshness(exchange.reply, fresh, body);
       },
     }),
     route({

@@ -33,6 +33,7 @@ import { sampleCopies } from './samples.ts';
 import { createStandIns } from './stand-ins.ts';
 import { stopImpactOf } from './stop-impact.ts';
 import { survivorsOf } from './stranded-names.ts';
+import { createStrandedPins } from './stranded-pins.ts';
 
 const periodMs: Ms = 5000;
 /** In a burst, a round is followed by the idle time of this much work, so that its groups grow. */
@@ -64,6 +65,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   const proofs = createProofs(context, onCopies);
   const nameProofs = createNameProofs(context);
   const lastStates = createLastStates(context, nameProofs);
+  const strandedPins = createStrandedPins(context, nameProofs);
   // An answer on stopping a node must not wait behind the re-hashes of a large trim.
   const stopDeps = {
     proofs: createProofs(context, onCopies),
@@ -128,7 +130,9 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   function summary(): Summary | null {
     const counts = reconciler.counts();
     const rebalance = rebalancer.progress();
-    return counts && { ...counts.summary, ...(rebalance && { rebalance }) };
+    return (
+      counts && { ...counts.summary, ...strandedPins.lists(), ...(rebalance && { rebalance }) }
+    );
   }
 
   const machine = machineOf<LeaderServices, LeaderEvent>({
@@ -137,6 +141,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       meetMembers();
       rounds.start();
       rebalancer.start();
+      strandedPins.start();
       runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));
     },
     onEvent: ({ isOfEdits }) => (isOfEdits ? rounds.later() : rounds.trigger()),

@@ -37,7 +37,6 @@ import { peersToProve } from './proofs.ts';
 import { createShortfallEvents, recordFirstAllocations } from './round-events.ts';
 import type { StandIns } from './stand-ins.ts';
 import { createStoredSizes } from './stored-sizes.ts';
-import { strandedNames } from './stranded-names.ts';
 import { createSurplus } from './surplus.ts';
 import { createDeviations } from './under-replicated.ts';
 
@@ -278,7 +277,6 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const checking = found.checking + uploads;
     const arriving = fresh - uploads;
     const withoutCopy = Math.min(short, deviations.withoutCopy());
-    const left = short > 0 ? yield* strandedNames(context) : {};
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]
       .filter(({ state }) => state === 'alive')
@@ -291,7 +289,6 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       ...(withoutCopy > 0 && { withoutCopy }),
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
-      ...left,
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
       ...(bytesWaiting > 0 && { bytesWaiting }),
       failed: totals.reduce((sum, { failed }) => sum + failed, 0),

@@ -1,12 +1,14 @@
 /**
- * Finds the last states that are all that is left of a name's edits, because no running node has
- * their successor (catalog/name-lineage.ts). A plain rollback reaches such a *stranded* state. It
- * does not reach a *detached* one, which a move has left or which may belong to a removed name.
- * Nothing rolls back by itself, since the absent holders may return.
+ * Says what is left of a name's edits if no running node has their last version: the states that
+ * nodes report, and those that the leader has pinned since (stranded-pins.ts). A plain rollback
+ * reaches the newest one. It does not reach a *detached* state, which a move has left or which may
+ * belong to a removed name. Nothing rolls back by itself, since the absent holders may return.
  */
 import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { Succession } from '../../catalog/query-name-heads.ts';
+import type { Origin } from '../../catalog/name-lineage.ts';
+import type { NameHead, Succession } from '../../catalog/query-name-heads.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { StrandedPin } from '../../catalog/query-stranded.ts';
 import {
   lastStatesMax,
   type NameLag,
@@ -23,11 +25,12 @@ import { createNamePositions, crediblePeersOf, lineOf } from './name-positions.t
 
 const pollMs: Ms = 200;
 
-export interface ReportedState extends NameLag {
+interface ReportedState extends NameLag {
   readonly node: string;
 }
 
 export interface TracedState {
+  readonly peer: PeerId;
   readonly state: ReportedState;
   readonly succession: Succession;
 }
@@ -46,14 +49,14 @@ export function* traceStates(
     for (const [at, lag] of states.entries()) {
       const succession = found[at];
       if (succession && succession.origin !== 'removed')
-        traced.push({ state: { ...lag, node }, succession });
+        traced.push({ peer, state: { ...lag, node }, succession });
     }
   }
   return traced.sort((a, b) => b.state.index - a.state.index);
 }
 
-export const isDetached = ({ head, origin }: Succession): boolean =>
-  head.isLeft === true || !head.isEdited || origin !== 'own';
+export const isDetached = (head: NameHead | null, origin: Origin): boolean =>
+  head === null || head.isLeft === true || !head.isEdited || origin !== 'own';
 
 /** Whether the node's reports list all its last states, as of this entry or a later one. */
 export function hasListed({ observed }: LeaderContext, peer: PeerId, index: LogIndex): boolean {
@@ -62,31 +65,80 @@ export function hasListed({ observed }: LeaderContext, peer: PeerId, index: LogI
 }
 
 /** A node that has yet to report on the state may have it. */
-const mayExist = (pin: PinRecord, nodes: readonly NodeView[], cluster: Cluster): boolean =>
+export const mayExist = (pin: PinRecord, nodes: readonly NodeView[], cluster: Cluster): boolean =>
   nodes.some((node) => {
     const state = copyStateOf(pin, node, cluster);
     return isVerified(state) || isChecking(state, '');
   });
 
-const credibleOf = ({ nodes }: Cluster): NodeView[] =>
-  [...nodes.values()].filter(({ claim }) => isCredibleClaim(claim));
+/** Whether the node's reports show if it has a copy. */
+export function hasReportedOn({ version, allocation }: PinRecord, { claim }: NodeView): boolean {
+  if (claim.type === 'vouching') return claim.through >= Math.max(version, allocation.version);
+  return claim.type === 'listing';
+}
 
-/** For the status: the newest state that is left for each lost successor. */
-export function* strandedNames(
-  context: LeaderContext,
-): Procedure<Pick<Summary, 'stranded' | 'detached'>> {
-  const traced = yield* traceStates(context, credibleOf(context.cluster()));
-  const cluster = context.cluster();
+/** The state with one of the nodes that has it; null if none does. */
+function located(
+  { state: { name, cid, index }, holds: { pin } }: StrandedPin,
+  nodes: readonly NodeView[],
+  cluster: Cluster,
+): ReportedState | null {
+  const holder = nodes.find((node) => pin && isVerified(copyStateOf(pin, node, cluster)));
+  return holder === undefined ? null : { name, cid, index, node: holder.name };
+}
+
+export type StrandedLists = Pick<Summary, 'stranded' | 'detached'>;
+
+/** Of the states that a plain rollback reaches, only the newest of each name is listed. */
+export function listStranded(all: readonly StrandedPin[], cluster: Cluster): StrandedLists {
   const nodes = [...cluster.nodes.values()];
-  const lost = traced.filter(({ succession }) => !mayExist(succession.head.pin, nodes, cluster));
-  const newest = [...Map.groupBy(lost, ({ succession }) => lineOf(succession.head))]
-    .flatMap(([, states]) => states.slice(0, 1))
-    .slice(0, lastStatesMax);
-  const stranded = newest.flatMap(({ state, succession }) => (isDetached(succession) ? [] : state));
-  const detached = newest.flatMap(({ state, succession }) =>
-    isDetached(succession) && !succession.isPinned ? state : [],
-  );
-  return { ...(stranded.length > 0 && { stranded }), ...(detached.length > 0 && { detached }) };
+  const newest = new Map<string, ReportedState>();
+  const detached: ReportedState[] = [];
+  for (const one of all) {
+    const { origin, isRestored, runEnd, successors } = one;
+    const isSucceeded = isRestored || successors.some(({ pin }) => mayExist(pin, nodes, cluster));
+    const state = isSucceeded || origin === 'removed' ? null : located(one, nodes, cluster);
+    if (state === null) continue;
+    if (isDetached(runEnd, origin)) detached.push(state);
+    else if (!newest.has(state.name)) newest.set(state.name, state);
+  }
+  return {
+    ...(newest.size > 0 && { stranded: [...newest.values()].slice(0, lastStatesMax) }),
+    ...(detached.length > 0 && { detached: detached.slice(0, lastStatesMax) }),
+  };
+}
+
+/**
+ * The states that `head` succeeds, newest first. `isComplete` is false while these nodes have yet
+ * to report on the pin of one.
+ */
+function* statesBefore(
+  context: LeaderContext,
+  head: NameHead,
+  nodes: readonly NodeView[],
+): Procedure<{ states: SurvivorsAnswer['states']; isComplete: boolean }> {
+  const { name } = head;
+  // A state leaves its node's report only after its pin is made, so the pins are read second.
+  const leased = (yield* traceStates(context, nodes, name))
+    .filter(({ succession }) => lineOf(succession.head) === lineOf(head))
+    .map(({ state, succession: { origin, isStranded } }) => {
+      return { ...state, isOwn: origin === 'own', isPinned: isStranded };
+    });
+  const stranded = yield* context.query('names.stranded', { name });
+  const cluster = context.cluster();
+  const now = nodes.flatMap(({ peer }) => cluster.nodes.get(peer) ?? []);
+  const states = [...leased];
+  let isComplete = true;
+  for (const one of stranded) {
+    const { holds, runEnd, origin } = one;
+    const { cid, pin } = holds;
+    if (pin === null || runEnd === null || lineOf(runEnd) !== lineOf(head)) continue;
+    if (leased.some((state) => state.cid === cid)) continue;
+    const state = located(one, now, cluster);
+    if (state === null) isComplete &&= now.every((node) => hasReportedOn(pin, node));
+    else states.push({ ...state, isOwn: origin === 'own', isPinned: true });
+  }
+  return { states: states.sort((a, b) => b.index - a.index).slice(0, lastStatesMax), isComplete };
 }
 
 function* survivorsNow(
@@ -112,13 +164,8 @@ function* survivorsNow(
   const isOpen =
     mayExist(head.pin, running, cluster) || untold.some((node) => running.includes(node));
   const credible = running.filter(({ claim }) => isCredibleClaim(claim));
-  const states = (yield* traceStates(context, credible, name))
-    .filter(({ succession }) => lineOf(succession.head) === lineOf(head))
-    .map(({ state, succession: { origin, isPinned } }) => {
-      return { ...state, isOwn: origin === 'own', isPinned };
-    })
-    .slice(0, lastStatesMax);
-  if (isOpen) return { state: 'unknown', states };
+  const { states, isComplete } = yield* statesBefore(context, head, credible);
+  if (isOpen || !isComplete) return { state: 'unknown', states };
   return { state: untold.length > 0 ? 'absent' : 'lost', states };
 }
 

@@ -94,6 +94,13 @@ export const NameHistory = z.object({
     }),
   ),
   previous,
+  stranded: z
+    .array(z.object({ version: int, cid: text, pinnedAt: time }))
+    .optional()
+    .describe(
+      'States whose later edits are lost, newest first. They may have edits that were never ' +
+        'acknowledged. A rollback takes their `version`. Absent if none',
+    ),
   ...freshness,
 });
 export const NameDiff = z.object({

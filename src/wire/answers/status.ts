@@ -88,7 +88,7 @@ export const Replication = z.object({
   detached: z
     .array(z.object({ name: text, cid: text, index: int, node: text }))
     .optional()
-    .describe('States that are all that is left of some edits, and that no rollback reaches'),
+    .describe('Pinned states whose later edits are lost, and that a plain rollback does not reach'),
   fetching: int,
   bytesWaiting: number.optional().describe('What those copies still lack; absent if nothing'),
   sending: z

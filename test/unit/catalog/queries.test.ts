@@ -221,6 +221,7 @@ test('no page reads a whole table', () => {
     'names.heads': [{ names: ['site'] }],
     'names.busy': [{ afterIndex: 1, afterMs: 1, also: ['site'] }],
     'names.successions': [{ states: [{ name: 'site', cid: cidOf(1), index: 1 }] }],
+    'names.stranded': [{}, { name: 'site' }],
     'names.heldBack': [{ wallMs: 1 }],
     'names.indexing': [{ cids: [cidOf(1)] }],
     'idempotency.has': [{ key: 'k' }],

@@ -1,13 +1,18 @@
 /** Rollbacks, moves and releases of a name whose last edit may be lost. The leader is scripted. */
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { fenceOfAll } from '../../../src/catalog/edit-rows.ts';
+import { holdsGet } from '../../../src/catalog/holds.ts';
 import { lineageOf, originOf, successorOf } from '../../../src/catalog/name-lineage.ts';
 import { namesGet, writeName } from '../../../src/catalog/names.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
+import { queries } from '../../../src/catalog/queries.ts';
+import { pinStranded, releaseStranded } from '../../../src/catalog/stranded-states.ts';
 import type { Command } from '../../../src/wire/command.ts';
 import type { SurvivorsAnswer } from '../../../src/wire/node-message.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import recording from '../../fixtures/formats/lineage-1/name.json' with { type: 'json' };
+import strandedRecording from '../../fixtures/formats/stranded-1/name.json' with { type: 'json' };
 import { createBench } from '../catalog/log-writer.ts';
 import { useNodes } from './cluster.ts';
 
@@ -24,6 +29,8 @@ async function setUp() {
   const { agent, bench, set, call } = node;
   const recordOf = () => present(namesGet(bench.db, { name: 'home' }), 'the name');
   const index = await set('home', earlier);
+  // An entry between the two versions leaves room for a later state.
+  bench.run({ type: 'edit.fence', leases: 0, tickets: 0 });
   await set('home', lost);
   const { versions, settings } = recordOf();
   const value = { versions: [{ ...versions[0], edit: 'last' as const }, ...versions.slice(1)] };
@@ -37,6 +44,16 @@ async function setUp() {
     answer(answer: SurvivorsAnswer | null) {
       agent.stores = () => ({ ...stores, survivors: async () => answer });
     },
+    /** Pins the surviving state as the leader does, and returns its number. */
+    strand(isOwn = true): number {
+      const holds = present(holdsGet(bench.db, { cids: [surviving] })[0], 'the holds');
+      const stranding = { name: 'home', index, lostVersion: versions[0].version, isOwn };
+      const commands = pinStranded(stranding, holds, pinPut(surviving, { name: 'home' }));
+      expect(bench.run({ type: 'batch', commands }).ok).toBe(true);
+      return bench.log.index();
+    },
+    stranded: () => present(queries['names.stranded'](bench.db, {})[0], 'a stranded state'),
+    listed: async () => (await call('GET', '/v1/names/home/history')).body.stranded,
     rollback: () => call('POST', '/v1/names/home/rollback', {}),
   };
 }
@@ -96,6 +113,96 @@ test.each([
   await set('home', next, 1);
   verified.add(next);
   expect(await pinnedOf(earlier, lost, other)).toEqual(stays ? [lost, other] : []);
+});
+
+describe('a stranded state', () => {
+  test('is in the history, and a rollback makes it a version that goes with the name', async () => {
+    const { strand, listed, call, stranded, bench, pinOf } = await setUp();
+    expect(await listed()).toBeUndefined();
+    const version = strand();
+    expect(await listed()).toEqual([{ version, cid: surviving, pinnedAt: expect.any(String) }]);
+    const { body } = await call('POST', '/v1/names/home/rollback', { to: version });
+    expect([body.cid, await listed()]).toEqual([surviving, undefined]);
+    const { state, holds, isRestored } = stranded();
+    bench.run({ type: 'batch', commands: releaseStranded(state, holds) });
+    expect([isRestored, pinOf(surviving)?.cid]).toEqual([true, surviving]);
+    await call('DELETE', '/v1/names/home');
+    expect(pinOf(surviving)).toBeNull();
+  });
+
+  test('loses its pin with its hold, and is never looked up on the IPFS network', async () => {
+    const { strand, stranded, bench, pinOf } = await setUp();
+    strand();
+    expect(queries['pins.fetchPermit'](bench.db, { cid: surviving })).toBeNull();
+    const { state, holds } = stranded();
+    bench.run({ type: 'batch', commands: releaseStranded(state, holds) });
+    expect(pinOf(surviving)).toBeNull();
+  });
+
+  type Node = Awaited<ReturnType<typeof setUp>>;
+  test.each<[string, boolean, (node: Node) => Promise<unknown>]>([
+    ['it may be of a removed name', false, async () => undefined],
+    ['the user has discarded it', true, ({ call }) => call('DELETE', `/v1/pins/${surviving}`)],
+    [
+      'its name was removed and made again',
+      true,
+      ({ call, set }) => call('DELETE', '/v1/names/home').then(() => set('home', other)),
+    ],
+  ])('is not offered if %s', async (_, isOwn, change) => {
+    const node = await setUp();
+    const to = node.strand(isOwn);
+    await change(node);
+    expect(await node.listed()).toBeUndefined();
+    expect((await node.call('POST', '/v1/names/home/rollback', { to })).status).toBe(404);
+  });
+
+  test('outlasts keep, and no edit after a released move passes for one of its run', async () => {
+    const { strand, stranded, listed, answer, state, set, verified, pinnedOf, recordOf, bench } =
+      await setUp();
+    const version = strand();
+    answer({ state: 'lost', states: [{ ...state, isPinned: true }] });
+    await set('home', other);
+    expect(stranded().runEnd).toMatchObject({ isLeft: true, pin: { cid: lost } });
+    await set('home', next, 1);
+    const { versions, settings } = recordOf();
+    const edited = [{ ...versions[0], edit: 'last' as const }, ...versions.slice(1)];
+    const commands = writeName('home', recordOf(), { versions: edited, settings });
+    bench.run({ type: 'batch', commands });
+    verified.add(next);
+    expect(await pinnedOf(earlier, lost, other, surviving)).toEqual([surviving]);
+    expect(stranded()).toMatchObject({ runEnd: null, successors: [], origin: 'own' });
+    expect(await listed()).toMatchObject([{ version }]);
+  });
+
+  test('is succeeded by a restored later state of its run, and not by a rival', async () => {
+    const { strand, stranded, recordOf, bench, set, state } = await setUp();
+    strand();
+    await set('home', other);
+    const successorsWith = (restoresIndex: number) => {
+      const { versions, settings } = recordOf();
+      const value = {
+        versions: [{ ...versions[0], restoresIndex }, ...versions.slice(1)],
+        settings,
+      };
+      bench.run({ type: 'batch', commands: writeName('home', recordOf(), value) });
+      return stranded().successors.map(({ pin }) => pin.cid);
+    };
+    expect(successorsWith(state.index)).toEqual([lost]);
+    expect(successorsWith(state.index + 1)).toEqual([lost, other]);
+  });
+
+  test('opens from the recording stranded-1', () => {
+    const bench = createBench();
+    for (const command of strandedRecording.commands as Command[]) bench.run(command);
+    expect(queries['names.stranded'](bench.db, { name: 'home' })).toMatchObject([
+      {
+        state: { cid: surviving, index: 15, lostVersion: 20, version: 25, isCutOff: true },
+        holds: { count: 1, pin: { cid: surviving } },
+        origin: 'own',
+        runEnd: null,
+      },
+    ]);
+  });
 });
 
 test('a name that a move makes again disowns the states from before its removal', async () => {

@@ -111,6 +111,11 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     put: (pin: PinRecord) => put({ ...pin, version: ++index }),
     edit,
     move,
+    /** Writes or removes a reserved row. */
+    setRow: (key: string, value: object | null) => {
+      index += 1;
+      writeRow(key, value);
+    },
     allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
       const pin = present(ask('pins.get', { cid }), cid);
       put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });

@@ -17,6 +17,19 @@ function setUp({ settings = {}, isAfterRemoval = false } = {}) {
   // With room, the scripted node would be given the later state, and vouch for it.
   Object.assign(node('c'), { lags: [old], bytesFree: 0 });
   settle(70_000);
+  const stranded = () => catalog.ask('names.stranded', {}).map(({ state }) => state);
+
+  /** `c` confirms its states. Once they are pinned, it lists their copies and ends their leases. */
+  function strand(states = [old]) {
+    const copies = states.map(({ cid }) => pinStatus(cid));
+    Object.assign(node('c'), { lags: states, holdings: copies });
+    settle(30_000);
+    const pinned = new Set(stranded().map(({ cid }) => cid));
+    node('c').lags = states.filter(({ cid }) => !pinned.has(cid));
+    node('c').listed = copies.filter(({ cid }) => pinned.has(cid));
+    settle();
+  }
+
   return {
     ...leader,
     version,
@@ -42,8 +55,10 @@ function setUp({ settings = {}, isAfterRemoval = false } = {}) {
       leader.pass(100);
       return reply();
     },
+    strand,
+    stranded,
     listed() {
-      settle(30_000);
+      strand();
       const { stranded, detached } = leader.machine.summary() ?? {};
       return { stranded, detached };
     },
@@ -60,10 +75,10 @@ describe('the status', () => {
     expect(listed()).toEqual({ stranded: onC });
   });
 
-  test('names a state that a move has left as detached', () => {
+  test('names a state that a move has left as detached, on a node that has got a copy', () => {
     const { listed, moveOn } = setUp();
     moveOn();
-    expect(listed()).toEqual({ detached: onC });
+    expect(listed()).toEqual({ detached: [{ ...old, node: 'a' }] });
   });
 
   test.each([
@@ -73,6 +88,103 @@ describe('the status', () => {
     const { listed, kill } = setUp({ settings, isAfterRemoval: true });
     kill();
     expect(listed()).toEqual(expected);
+  });
+});
+
+describe('the pin of a stranded state', () => {
+  test('is made for each rival, with the copies of the name and a number of its own', () => {
+    const { kill, strand, stranded, catalog, version } = setUp();
+    strand();
+    expect(stranded()).toEqual([]);
+    kill();
+    strand([old, { ...old, cid: 'rival' }]);
+    const common = { index: 5, lostVersion: version, isOwn: true };
+    expect(stranded()).toMatchObject(['old', 'rival'].map((cid) => ({ cid, ...common })));
+    expect(new Set(stranded().map((state) => state.version)).size).toBe(2);
+    expect(catalog.get('old')).toMatchObject({ name: 'home', min: 2, max: 2 });
+  });
+
+  test('is not made on the word of an old report', () => {
+    const { kill, node, settle, stranded } = setUp();
+    kill();
+    node('c').holdings = [];
+    settle(30_000);
+    expect(stranded()).toEqual([]);
+  });
+
+  test('ends when min staying holders have re-hashed the later state, and not in a pause', () => {
+    const { kill, strand, stranded, node, own, settle } = setUp();
+    kill();
+    strand();
+    const back = { isSilent: false, holdings: [pinStatus('new')] };
+    Object.assign(node('a'), back);
+    own.disconnected = ['b'];
+    settle();
+    expect(stranded()).toHaveLength(1);
+    Object.assign(node('b'), back, { isDraining: true });
+    own.disconnected = [];
+    settle();
+    expect(stranded()).toHaveLength(1);
+    node('b').isDraining = false;
+    own.paused = true;
+    settle();
+    expect(stranded()).toHaveLength(1);
+    own.paused = false;
+    settle();
+    expect(stranded()).toEqual([]);
+    for (const peer of 'ab') expect(node(peer).rehashed).toContain('new');
+  });
+
+  test('does not end for a damaged copy of the later state', () => {
+    const { kill, strand, stranded, node, own, settle } = setUp();
+    kill();
+    strand();
+    for (const peer of 'ab')
+      Object.assign(node(peer), { isSilent: false, holdings: [pinStatus('new')] });
+    own.disconnected = [];
+    node('b').damaged.add('new');
+    settle(30_000);
+    expect(stranded()).toHaveLength(1);
+  });
+
+  type Catalog = ReturnType<typeof setUp>['catalog'];
+  test.each<[string, (catalog: Catalog) => unknown]>([
+    ['the user removes it', (catalog) => catalog.remove('old')],
+    ['the name is removed', (catalog) => catalog.edit('home', null)],
+    ['the name moves to it', (catalog) => catalog.move('home', catalog.get('old'))],
+    [
+      'the name is made again',
+      (catalog) => catalog.edit('home', onBoth('next'), { sinceIndex: catalog.edit('home', null) }),
+    ],
+  ])('is no longer held once %s', (_, change) => {
+    const { kill, strand, stranded, catalog, settle } = setUp();
+    kill();
+    strand();
+    expect(stranded()).toHaveLength(1);
+    change(catalog);
+    settle();
+    expect(stranded()).toEqual([]);
+  });
+
+  test('still answers a rollback, once the lease has ended', () => {
+    const { kill, strand, survivors } = setUp();
+    kill();
+    strand();
+    expect(survivors()).toEqual({
+      state: 'absent',
+      states: [{ ...onC[0], isOwn: true, isPinned: true }],
+    });
+  });
+
+  test('leaves a rollback and a stop undecided until its node has reported on it', () => {
+    const { kill, strand, survivors, impact, node, settle, version } = setUp();
+    kill();
+    node('c').through = version;
+    strand();
+    node('c').listed = [];
+    settle();
+    expect(survivors()?.state).toBe('unknown');
+    expect(impact()?.soleStates).toMatchObject([{ name: 'home', cid: 'old' }]);
   });
 });
 

@@ -2,6 +2,7 @@
 import { present } from '../../../../src/base/assert.ts';
 import { AgentError, type ErrorCode } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
+import type { PinPut } from '../../../../src/catalog/pin-request.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import type { LeaderCalls } from '../../../../src/replication/leader/api.ts';
 import { createLeader } from '../../../../src/replication/leader/leader.ts';
@@ -19,6 +20,9 @@ export const cidAt = (i: number): string => `pin${String(i).padStart(5, '0')}`;
 /** Pins that need two copies, on `a` and `b`. */
 export const pairs = (count: number): PinRecord[] =>
   Array.from({ length: count }, (_, i) => pinRecord(cidAt(i), ['a', 'b'], { min: 2, max: 2 }));
+
+const pinOf = ({ cid, name, min, max, on, bytes }: PinPut): PinRecord =>
+  pinRecord(cid, [], { name, min, max, bytes, ...(on && { on }) });
 
 export class ScriptedNode {
   /** What it says about its unlisted copies. The last two are the forms of older releases. */
@@ -86,6 +90,9 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
     propose: (command) => {
       seen.entries.push(command);
       for (const one of command.type === 'batch' ? command.commands : [command]) {
+        if (one.type === 'pin.put') catalog.put(pinOf(one));
+        if (one.type === 'index.put') catalog.setRow(one.key, one.value);
+        if (one.type === 'index.rm') catalog.setRow(one.key, null);
         if (one.type === 'pin.rm') catalog.remove(one.cid);
         if (one.type !== 'allocation.set') continue;
         catalog.allocate(one.cid, { peers: one.peers, reliesOn: one.reliesOn, reason: one.reason });
