@@ -87,6 +87,42 @@ export const nameCopyBugs: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'stranded-state-unpinned',
+    what: 'the only surviving state of a name gets no pin, and so no further copy',
+    directed: 'a stranded state is copied, and its node is drained',
+    edits: [
+      {
+        file: 'replication/leader/stranded-pins.ts',
+        find: 'yield* commit(pinStranded(stranding, holds, put));',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'move-ends-stranded-pin',
+    what: 'the content of a move counts as a later state of a stranded one',
+    directed: 'a stranded state outlasts a move, and goes with its name',
+    edits: [
+      {
+        file: 'catalog/stranded-states.ts',
+        find: 'versions.findLastIndex(isMoveAfter(state)) + 1',
+        replace: '0',
+      },
+    ],
+  },
+  {
+    name: 'stranded-pin-unproved',
+    what: 'a stranded state goes for copies that nobody has re-hashed',
+    directed: 'a stranded state stays until a later one is re-hashed',
+    edits: [
+      {
+        file: 'replication/leader/stranded-pins.ts',
+        find: 'later.length - open.length >= needed',
+        replace: 'later.length >= needed',
+      },
+    ],
+  },
+  {
     name: 'plan-for-one-state',
     what: 'a change of holders applies only to the state that it was planned for',
     directed: 'a repair of a name outlasts the edits that overtake it',

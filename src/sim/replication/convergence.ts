@@ -1,7 +1,8 @@
 /**
  * Checks that replication has come to rest after the faults: every pin whose content still exists
  * has its maximum of whole copies as far as its rule has nodes for them, no needless copy is left,
- * and the leader's counts are exactly true.
+ * and the leader's counts are exactly true. A state that has survived its name's current one has a
+ * pin, and so its copies too.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -46,6 +47,8 @@ export function explainUnsettledCopies(
     fleet
       .query('names.heads', { names: [name] })
       .some(({ pin }) => holdersOf(pin).length < pin.min);
+  const isNameLost = (name: string): boolean =>
+    fleet.query('names.heads', { names: [name] }).some(({ pin }) => !isRecoverable(fleet, pin.cid));
   let short = 0;
   for (const pin of pins.values()) {
     const { cid, min, max, on, allocation } = pin;
@@ -65,7 +68,10 @@ export function explainUnsettledCopies(
       const pin = pins.get(cid);
       if (state === 'pinned' && !disk.isWhole(cid)) return `${node.id} has not scrubbed ${cid}`;
       if (unsettled.has(cid) || pin?.allocation.peers.includes(node.id)) continue;
-      if (pin === undefined && isNameShort(disk.leases.get(cid)?.name ?? '')) continue;
+      const name = disk.leases.get(cid)?.name ?? '';
+      if (pin === undefined && state === 'pinned' && isNameLost(name))
+        return `${node.id} has ${cid}, a surviving state of ${name} without a pin`;
+      if (pin === undefined && isNameShort(name)) continue;
       const isNeedless =
         pin === undefined || (state === 'pinned' && holdersOf(pin).length >= pin.min);
       if (isNeedless) return `${node.id} keeps ${cid}: ${JSON.stringify(pin?.allocation)}`;

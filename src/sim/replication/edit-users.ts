@@ -79,7 +79,7 @@ export function revoke(fleet: Fleet, at: ReplicaProcess, token: string): void {
 
 /** The commands with which `name rm` removes a name, as of the newest committed entry. */
 export function removalOf(fleet: Fleet, name: string): SimpleCommand[] {
-  const record = fleet.edits.record(name);
+  const record = fleet.query('names.get', { name });
   if (record === null) return [];
   const cids = [...new Set(record.versions.map(({ cid }) => cid))];
   const released = fleet.query('holds.get', { cids }).flatMap((held) => release(held, { name }));

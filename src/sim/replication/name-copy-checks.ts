@@ -1,9 +1,10 @@
 /**
  * Checks against the model disks that the files of the journal keep a copy.
- * - No node drops a state while no disk has that one or a later one.
+ * - No node drops a state while no disk has that one or a later one, unless a fault has only just
+ *   taken it.
  * - A node that may stop is not the only one with the edits from before the question.
  */
-import type { CidText, LogIndex, PeerId } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { StopImpact } from '../../replication/leader/api.ts';
 import { isSafeToStop } from './copy-checks.ts';
 import { type EditChecksDeps, journal } from './edit-checks.ts';
@@ -16,13 +17,15 @@ export interface NameCopyChecks {
   onStopAsked(peer: PeerId, index: LogIndex): (impact: StopImpact) => void;
 }
 
-/** A fault may have taken a copy since. Only a drop or a missing copy is the machines' doing. */
-const statesOn = (disk: ModelDisk): CidText[] =>
-  [...disk.rows.keys(), ...disk.heldMs.keys()].filter(
-    (cid) =>
-      cid.startsWith(statePrefix) &&
-      (disk.rows.get(cid)?.state === 'pinned' || (disk.heldMs.has(cid) && !disk.unpinned.has(cid))),
-  );
+/** A proof, its re-hash and the release that relies on it. */
+const provedMs: Ms = 10_000;
+
+/** Includes the copies that a fault has taken after `sinceMs`. */
+const statesOn = (disk: ModelDisk, sinceMs: Ms): CidText[] =>
+  [...disk.rows.keys(), ...disk.heldMs.keys()].filter((cid) => {
+    const wasHeld = (disk.heldMs.get(cid) ?? -Infinity) > sinceMs && !disk.unpinned.has(cid);
+    return cid.startsWith(statePrefix) && (disk.rows.get(cid)?.state === 'pinned' || wasHeld);
+  });
 
 export function createNameCopyChecks(deps: EditChecksDeps): NameCopyChecks {
   const { world, catalog, folders, disks } = deps;
@@ -41,15 +44,16 @@ export function createNameCopyChecks(deps: EditChecksDeps): NameCopyChecks {
     return current !== undefined && folders.filesOf(cid).length > 0 && includes(current, cid);
   }
 
-  const copiesOf = (cid: CidText): { holder: PeerId; state: CidText }[] =>
+  const copiesOf = (cid: CidText, sinceMs: Ms = -Infinity): { holder: PeerId; state: CidText }[] =>
     [...disks].flatMap(([holder, disk]) =>
-      statesOn(disk).flatMap((state) => (includes(state, cid) ? { holder, state } : [])),
+      statesOn(disk, sinceMs).flatMap((state) => (includes(state, cid) ? { holder, state } : [])),
     );
 
   return {
     onDrop: (peer, cid) => {
       if (!cid.startsWith(statePrefix) || !disks.get(peer)?.isWhole(cid) || !isWanted(cid)) return;
-      if (copiesOf(cid).every(({ holder, state }) => holder === peer && state === cid))
+      const copies = copiesOf(cid, world.queue.nowMs() - provedMs);
+      if (copies.every(({ holder, state }) => holder === peer && state === cid))
         world.fail('last-state-deleted', `${peer} drops ${cid}, and no node has a later state`);
     },
     onStopAsked: (peer, index) => {

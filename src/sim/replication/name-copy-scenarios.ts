@@ -20,7 +20,7 @@ export function impactOf(stage: Stage, node: SimNode, meanwhile: () => unknown):
   return present(answers[0], 'an answer');
 }
 
-function drain(stage: Stage, node: SimNode, meanwhile: () => unknown): void {
+export function drain(stage: Stage, node: SimNode, meanwhile: () => unknown): void {
   stage.commit({ type: 'drain.set', peer: node.id, owner: 'operator', reason: '' });
   for (let tries = 0; tries < triesMax; tries++) {
     const impact = impactOf(stage, node, meanwhile);

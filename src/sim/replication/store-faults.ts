@@ -2,6 +2,7 @@
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { SimNode } from '../sim-node-api.ts';
+import { journal } from './edit-checks.ts';
 import type { Fleet } from './fleet.ts';
 import { type ModelDisk, usualCallMs } from './model-disk.ts';
 
@@ -16,6 +17,9 @@ const storeFaultKinds = [
   'long-outage',
 ] as const;
 type StoreFaultKind = (typeof storeFaultKinds)[number];
+
+/** The journal takes no edit after its newest holders are lost, so that is rare. */
+const lossChance = 0.1;
 
 export interface StoreFaults {
   strike(): void;
@@ -96,8 +100,27 @@ export function createStoreFaults(fleet: Fleet, prng: Prng): StoreFaults {
     },
   };
 
+  const holdersOfJournal = (): SimNode[] => {
+    const cid = fleet.edits.record(journal)?.versions[0].cid;
+    return world.nodes.filter((node) => cid !== undefined && fleet.diskOf(node).rows.has(cid));
+  };
+
+  /** One holder misses some edits, and returns when all that have them are wiped. */
+  function loseNewestHolders(survivor: SimNode): void {
+    world.trace.line(queue.nowMs(), () => `--- only ${survivor.id} is to keep the ${journal}`);
+    world.end(survivor.number, 'power');
+    queue.in(prng.range(500, 3000), () => {
+      for (const node of isOver ? [] : holdersOfJournal())
+        if (node !== survivor) episodes['wiped-store'](node, fleet.diskOf(node), 0);
+      if (world.nodes[survivor.number] === survivor) world.start(survivor.number);
+    });
+  }
+
   return {
     strike: () => {
+      const holders = holdersOfJournal().filter((node) => node.state() !== 'absent');
+      if (holders.length > 1 && prng.chance(lossChance))
+        return loseNewestHolders(prng.pick(holders));
       const node = prng.pick(world.nodes.filter(({ admitted }) => admitted));
       const kind = prng.chance(0.3) ? 'damaged-store' : prng.pick(storeFaultKinds);
       const lastsMs = prng.chance(0.5) ? prng.range(50, 1500) : prng.range(1000, 8000);
