@@ -4,7 +4,8 @@
  */
 import { beforeAll, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { master, useBucketCluster } from './bucket-cluster.ts';
+import { master, newcomer, useBucketCluster } from './bucket-cluster.ts';
+import { runCommand } from './command.ts';
 import { eventually } from './name-cluster.ts';
 import { command } from './operator.ts';
 
@@ -14,6 +15,8 @@ const { cluster, ask, s3, must, put, startAll, holdersOf, rootOf, makeBucket } =
 const survivor = 'worker-1';
 const others = ['worker-2', 'worker-3'];
 const withHistory = ['plain', 'chosen', 'moved'];
+/** Their states may be copied to any node. Those of the others must stay on the three workers. */
+const unruled = ['quiet', 'left', 'rescued'];
 /** For this long after an edit, a stop judges a name as a busy one. */
 const busyMs = 60_000;
 const lastStates = new Map<string, string>();
@@ -26,7 +29,26 @@ async function historyOf(bucket: string): Promise<{ cid: string; version: number
   return (await ask(master, `GET /v1/names/${bucket}/history`)).json.versions as never;
 }
 
-/** Has the survivor judge its states, and delete the blocks of those that it gives up. */
+/** Waits until the history lists the bucket's last state as stranded, and returns its number. */
+async function strandedVersionOf(bucket: string): Promise<number> {
+  let version: number | undefined;
+  await eventually(`the state of ${bucket} is pinned`, async () => {
+    const { json, text } = await ask(master, `GET /v1/names/${bucket}/history`);
+    const { stranded = [] } = json as { stranded?: { cid: string; version: number }[] };
+    version = stranded.find(({ cid }) => cid === lastOf(bucket))?.version;
+    return version === undefined ? text : null;
+  });
+  return present(version, 'a version');
+}
+
+const untilHeldBy = (bucket: string, nodes: readonly string[]): Promise<void> =>
+  eventually(`the state of ${bucket} is on [${nodes}]`, async () => {
+    await collect();
+    const holders = holdersOf(lastOf(bucket)).filter((node) => !others.includes(node));
+    return `${holders}` === `${nodes}` ? null : holders;
+  });
+
+/** Has the nodes judge their states, and delete the blocks of those that they give up. */
 async function collect(): Promise<void> {
   for (let count = 0; count < 2; count++) {
     const { nodes } = JSON.parse((await command(cluster, survivor, 'gc')).out);
@@ -49,6 +71,10 @@ const untilStatusHas = (wanted: string): Promise<void> =>
 
 async function fill(bucket: string): Promise<void> {
   await makeBucket(bucket, 2, 3);
+  if (unruled.includes(bucket)) {
+    await must(master, 'pin', 'add', `@${bucket}`, '--anywhere');
+    await must(master, 'pin', 'rm', `@${bucket}`);
+  }
   if (withHistory.includes(bucket))
     for (const text of ['first', 'second']) await put(`${bucket}/overwritten`, text);
   await put(`${bucket}/object`, objectOf(bucket));
@@ -60,7 +86,7 @@ async function fill(bucket: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  const missed = ['quiet', 'left', ...withHistory];
+  const missed = ['ruled', ...unruled, ...withHistory];
   await Promise.all([...missed, 'reborn'].map(fill));
   await cluster.signal(survivor, 'SIGTERM');
   for (const bucket of missed) await put(`${bucket}/missed`, 'a later object');
@@ -88,8 +114,9 @@ test('the surviving state outlasts a rollback to an earlier version, and can be 
   const earlier = present((await historyOf('chosen'))[1], 'an earlier version');
   await must(master, 'name', 'rollback', 'chosen', '--to', `${earlier.version}`);
   await expectIntact('chosen');
-  await untilStatusHas(`pin add ${lastOf('chosen')}`);
-  await must(master, 'name', 'set', 'chosen', lastOf('chosen'));
+  const version = await strandedVersionOf('chosen');
+  await untilStatusHas(`has ${lastOf('chosen')}, which is all that is left`);
+  await must(master, 'name', 'rollback', 'chosen', '--to', `${version}`);
   expect((await s3('GET /chosen/object')).text).toBe(objectOf('chosen'));
 });
 
@@ -104,13 +131,9 @@ test('the surviving state outlasts a move and the release of old versions, until
   await expectIntact('moved');
   expect(await historyOf('moved')).toContainEqual(lost);
 
-  await must(master, 'pin', 'add', lastOf('moved'), '--min', '1', '--max', '1');
-  await collect();
+  await strandedVersionOf('moved');
   await must(master, 'pin', 'rm', lastOf('moved'));
-  await eventually('the discarded state is deleted', async () => {
-    await collect();
-    return holdersOf(lastOf('moved')).includes(survivor) || null;
-  });
+  await untilHeldBy('moved', []);
 });
 
 test('the state of a removed bucket is deleted, and no rollback brings it into a new one', async () => {
@@ -130,7 +153,7 @@ test('the node with the only surviving state is not drained, and may neither sto
   await must(master, 'pin', 'rm', '@moved');
   for (const bucket of [...withHistory, 'reborn'])
     await must(master, 'name', 'rm', bucket, '--delete-key');
-  const editedMs = Date.parse(`${(await ask(master, 'GET /v1/names/quiet')).json.updatedAt}`);
+  const editedMs = Date.parse(`${(await ask(master, 'GET /v1/names/ruled')).json.updatedAt}`);
   await eventually('the bucket is no longer busy', () => Date.now() < editedMs + busyMs || null);
 
   const asked = [['drain', survivor, '--wait', '5s'], ['safe-to-stop'], ['leave']];
@@ -138,20 +161,38 @@ test('the node with the only surviving state is not drained, and may neither sto
     const { exit, out, err } = await command(cluster, survivor, ...words);
     const text = oneLine(out + err);
     expect(exit, text).not.toBe(0);
-    for (const part of ['@quiet', 'name rollback quiet', '@left', `pin add ${lastOf('left')}`])
-      expect(text).toContain(part);
+    expect(text).toContain(`@ruled, ${lastOf('ruled')}`);
   }
-  for (const bucket of ['quiet', 'left']) await expectIntact(bucket);
+  for (const bucket of ['ruled', ...unruled]) await expectIntact(bucket);
+});
+
+test('a stranded state goes with its name', async () => {
+  await must(master, 'name', 'rm', 'ruled', '--delete-key');
+  await untilHeldBy('ruled', []);
+});
+
+test('the stranded states are copied, their node is drained, and a rollback reaches one', async () => {
+  for (const bucket of unruled) await untilHeldBy(bucket, [master, survivor]);
+  cluster.start(newcomer);
+  await must(survivor, 'drain', survivor, '--wait', '60s');
+  for (const bucket of unruled)
+    expect(holdersOf(lastOf(bucket))).toEqual(expect.arrayContaining([master, newcomer]));
+
+  const version = await strandedVersionOf('rescued');
+  const asking = ['name', 'history', 'rescued', '--data', cluster.node(master).data];
+  const history = await runCommand(cluster.program, asking);
+  expect(oneLine(history.out)).toMatch(
+    new RegExp(`unacknowledged.* ${version} ${lastOf('rescued')}`),
+  );
+  await must(master, 'name', 'rollback', 'rescued', '--to', `${version}`);
+  await put('rescued/later', 'an object after the rollback');
+  expect((await s3('GET /rescued/object')).text).toBe(objectOf('rescued'));
   await must(master, 'undrain', survivor);
 });
 
 test('the last states go once the holders of the later ones are back', async () => {
   await startAll();
-  await eventually('the last states are deleted', async () => {
-    await collect();
-    const kept = ['quiet', 'left'].filter((one) => holdersOf(lastOf(one)).includes(survivor));
-    return kept.length === 0 ? null : kept;
-  });
+  for (const bucket of ['quiet', 'left']) await untilHeldBy(bucket, []);
   expect((await s3('GET /quiet/missed')).text).toBe('a later object');
   const [, left] = await historyOf('left');
   expect((await ask(master, `GET /v1/content/${left?.cid}/object`)).text).toBe(objectOf('left'));
