@@ -51,7 +51,10 @@ export function openKuboStorage(
   options: EmbeddedOptions,
   { engine, pinName, userPinsIn, auditMs = auditMsDefault }: KuboOptions,
 ) {
-  const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
+  const keeper =
+    engine === 'ipfs-cluster'
+      ? createClusterKeeper(kubo, pinName, (root): boolean => isState(root.toV1().toString()))
+      : createPinKeeper(kubo, pinName);
   const space = createKuboSpace(kubo);
   let made: KuboBlocks | undefined;
   const inner = openStorage(
@@ -75,6 +78,8 @@ export function openKuboStorage(
   );
   const blocks = present(made, "kubo's blocks");
   const queries = createTableQueries(inner.db, inner.links);
+  const stateLease = inner.db.sql.prepare('SELECT 1 FROM leases WHERE cid = ? AND at_index > 0');
+  const isState = (cid: CidText): boolean => stateLease.get(cid) !== undefined;
   /** Recent adds that have ended. The last writes of a failed one may still arrive. */
   const ended = new Set<number>();
   const largeRemovals = createMutex();

@@ -98,9 +98,14 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
  * The ipfs-cluster engine leaves the pin of a root in kubo to the machine's cluster peer, which
  * follows the allocations that the leader writes. The agent pins only a wrapper (agent-pins.ts),
  * and only while the peer has no pin: after an add, while the peer is down, or after it unpinned a
- * copy that the leader has not released.
+ * copy that the leader has not released. A copy on a lease always keeps its wrapper: the peer
+ * unpins a passed state of a name at any moment, even if it is the last one that is left.
  */
-export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
+export function createClusterKeeper(
+  kubo: KuboApi,
+  pinName: string,
+  isLeased: (root: CID) => boolean,
+): PinKeeper {
   const own = createPinKeeper(kubo, pinName);
   const isPinned = async (cid: CID): Promise<boolean> =>
     (await kubo.findPin(cid))?.direct === false;
@@ -116,13 +121,14 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     isKept,
     target: async (root) => ((await own.isKept(root)) ? null : wrapperOf(root)),
     keep: async (root, how, base = null) => {
-      if (await isKept(root)) return;
+      if (await (isLeased(root) ? own.isKept(root) : isKept(root))) return;
       await pinAfter({ kubo, pinName }, { target: wrapperOf(root), base }, how);
     },
     unpin: own.unpin,
     tidy: async (pinned) => {
       const root = rootOfKuboPin(pinned);
-      if (isWrapper(pinned) && (await peerHas(root))) await kubo.removePin(pinned);
+      if (isWrapper(pinned) && !isLeased(root) && (await peerHas(root)))
+        await kubo.removePin(pinned);
     },
   };
 }
