@@ -25,12 +25,10 @@ export interface Objection {
   readonly detail: string;
 }
 
-/** A last state of a name, whose successor no other node has. */
+/** A last state of a name. No other node has it or its successor. */
 export interface SoleState {
   readonly name: string;
   readonly cid: CidText;
-  /** Whether a plain rollback does not reach it. */
-  readonly isDetached: boolean;
 }
 
 /** What the leader has found out about the copies of the member. */
@@ -65,11 +63,10 @@ const namedMax = 5;
 export const boundText = (pins: number): string =>
   `the rules of ${plural(pins, 'pin')} match too few other nodes`;
 
-export function soleStateText({ name, cid, isDetached }: SoleState): string {
-  const remedy = isDetached ? `pin add ${cid}` : `name rollback ${name}`;
+export function soleStateText({ name, cid }: SoleState): string {
   return (
-    `it has a state of @${name}, ${cid}, and no other node has a later one; ` +
-    `start the other holders, or keep that state with 'bellwether ${remedy}'`
+    `it has a state of @${name}, ${cid}, and no other node has that or a later one; ` +
+    `start the other holders, or wait for its copies ('bellwether pin status ${cid}')`
   );
 }
 

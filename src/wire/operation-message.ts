@@ -65,7 +65,7 @@ export const safetyAnswerSchema = z.looseObject({
   lastParts: z.int().min(0).optional(),
   /** The first of its last states that no other node replaces. Absent if there are none. */
   soleStates: z
-    .array(z.object({ name: z.string().max(64), cid, isDetached: z.boolean() }))
+    .array(z.object({ name: z.string().max(64), cid }))
     .max(soleStatesMax)
     .optional(),
   /** The member itself leads. */

@@ -4172,7 +4172,6 @@ export interface Drain {
   soleStates?: {
     name: string;
     cid: string;
-    isDetached: boolean;
   }[];
   allocated: number | null;
 }

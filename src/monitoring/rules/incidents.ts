@@ -611,13 +611,14 @@ function statesDetached({ replication }: Situation): Incident[] {
   const { name, cid, node } = first;
   const text = textOf([
     `${node} has ${cid}, which is all that is left of some edits of a name ${name}.`,
-    'No rollback reaches it: the name has moved since, or the state may be that of a removed name.',
-    `Start the other holders, or keep it with ${run(`pin add ${cid}`)} and check its files.`,
+    'It is pinned, but the name has moved since, or the state may be that of a removed name.',
+    `Check its files, and see whether ${run(`name history ${name}`)} offers it for a rollback.`,
+    `Discard it with ${run(`pin rm ${cid}`)}.`,
     ...(others.length === 0
       ? []
       : [`The same is true of ${plural(others.length, 'other state')}.`]),
   ]);
-  return [{ code: 'state-detached', severity: 'critical', nodes: [], forMs: null, text }];
+  return [{ code: 'state-detached', severity: 'warning', nodes: [], forMs: null, text }];
 }
 
 function versionsHeldBack({ namesHeldBack = [], pause }: Situation): Incident[] {

@@ -12,7 +12,7 @@ import type { NodeView } from '../plan/observed.ts';
 import type { Cluster } from '../plan/pin-copies.ts';
 import type { LeaderContext } from './api.ts';
 import { createNamePositions } from './name-positions.ts';
-import { hasListed, hasReportedOn, isDetached, traceStates } from './stranded-names.ts';
+import { hasListed, hasReportedOn, traceStates } from './stranded-names.ts';
 
 /** The leader's counts show the death of a node after at most this time. */
 const countedMs: Ms = 30_000;
@@ -46,15 +46,15 @@ export function* locateSuccessors(context: LeaderContext, own: NodeView): Proced
     const peers: ReadonlySet<PeerId> = new Set(staying.map(({ peer }) => peer));
     const stays = (pin: PinRecord): boolean =>
       staying.some((node) => isVerified(copyStateOf(pin, node, cluster)));
-    const leased = traced.flatMap(({ state: { name, cid }, succession: { head, origin } }) => {
+    const leased = traced.flatMap(({ state: { name, cid }, succession: { head } }) => {
       const isReplaced = positions.of(head, peers).length > 0 || stays(head.pin);
-      return isReplaced ? [] : { name, cid, isDetached: isDetached(head, origin) };
+      return isReplaced ? [] : { name, cid };
     });
-    const pinned = stranded.flatMap(({ state: { name, cid }, holds: { pin }, runEnd, origin }) => {
+    const pinned = stranded.flatMap(({ state: { name, cid }, holds: { pin }, origin }) => {
       const isSole =
         pin !== null && origin !== 'removed' && mayHold(pin, own, cluster) && !stays(pin);
       const isListed = leased.some((one) => one.cid === cid);
-      return isSole && !isListed ? { name, cid, isDetached: isDetached(runEnd, origin) } : [];
+      return isSole && !isListed ? { name, cid } : [];
     });
     return [...leased, ...pinned];
   };

@@ -55,7 +55,7 @@ export function* traceStates(
   return traced.sort((a, b) => b.state.index - a.state.index);
 }
 
-export const isDetached = (head: NameHead | null, origin: Origin): boolean =>
+const isDetached = (head: NameHead | null, origin: Origin): boolean =>
   head === null || head.isLeft === true || !head.isEdited || origin !== 'own';
 
 /** Whether the node's reports list all its last states, as of this entry or a later one. */

@@ -49,7 +49,7 @@ export const Drain = z.object({
   pinsAtRisk: int.nullable(),
   pinsBound,
   soleStates: z
-    .array(z.object({ name: text, cid: text, isDetached: flag }))
+    .array(z.object({ name: text, cid: text }))
     .optional()
     .describe('The first of the last states of names on the node that no other node replaces'),
   /** null: no leader acts. */

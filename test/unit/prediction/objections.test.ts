@@ -21,7 +21,7 @@ const ask = (change: Partial<StopQuestion>) => objectionsToStop({ ...safe, ...ch
 const codes = (change: Partial<StopQuestion>): string[] => ask(change).map(({ code }) => code);
 const mute = { vote: 'none' } as const;
 const unfit = { isFit: false };
-const state = { name: 'home', cid: 'c2', isDetached: false };
+const state = { name: 'home', cid: 'c2' };
 
 describe('a member may stop', () => {
   test.each<[string, Partial<StopQuestion>]>([

@@ -420,6 +420,6 @@ test('repaired damage leads to the status of its node, since the health score om
 test('a detached state is named with a remedy that publishes nothing', () => {
   const detached = [{ name: 'home', cid: 'bafyold', node: 'worker-2' }];
   expect(textsOf({}, { replication: { underReplicated: 0, fetching: 0, detached } })).toEqual([
-    expect.stringMatching(/^worker-2 has bafyold, .* home\..*`bellwether pin add bafyold`/),
+    expect.stringMatching(/^worker-2 has bafyold, .* home\..*`bellwether name history home`/),
   ]);
 });

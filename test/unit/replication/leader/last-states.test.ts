@@ -197,14 +197,14 @@ describe('a stop of the node', () => {
   test('is not safe once they are gone, although the last edit is old', () => {
     const { kill, impact } = setUp();
     kill();
-    expect(impact()?.soleStates).toEqual([{ name: 'home', cid: 'old', isDetached: false }]);
+    expect(impact()?.soleStates).toEqual([{ name: 'home', cid: 'old' }]);
   });
 
   test('is not safe because they have the content of a move', () => {
     const { moveOn, impact, settle } = setUp();
     moveOn();
     settle();
-    expect(impact()?.soleStates).toEqual([{ name: 'home', cid: 'old', isDetached: true }]);
+    expect(impact()?.soleStates).toEqual([{ name: 'home', cid: 'old' }]);
   });
 
   test('gets no answer just after its return, before it has judged its states', () => {
