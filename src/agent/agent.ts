@@ -258,6 +258,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
   const onBug = context.onFailure;
   const { loops, ...pinset } = createPinset(facade, { gateways, network, onBug });
   state.loopFindings = loops.findings;
+  state.turnOf = pinset.names.turnOf;
   // A spread would evaluate the facade's getters.
   const agent: RunningAgent = Object.assign(facade, controls, { pinset });
   const parts = inOrder(partsOf(context, services, agent, loops));

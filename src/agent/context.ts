@@ -4,6 +4,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { asAgentError } from '../base/error.ts';
 import type { Finding } from '../health/rules/score.ts';
+import type { NameDeps } from '../names/api.ts';
 import { createLiveConfig, type LiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
 import { type DataFolder, openDataFolder } from '../node/datadir/data-folder.ts';
@@ -30,6 +31,8 @@ export interface AgentState {
   kuboDown: string | null;
   /** What keeps the pinset's loops from their work. */
   loopFindings: () => Finding[];
+  /** Set once the pinset exists, which is built on the facade. */
+  turnOf: NameDeps['turnOf'] | null;
   /** An internal invariant has failed. */
   isFatal: boolean;
   /** The start has failed, and the agent will be started again. */
@@ -78,6 +81,7 @@ export function createContext(own: Config, options: AgentOptions, stopping: Abor
     mcp: null,
     kuboDown: null,
     loopFindings: () => [],
+    turnOf: null,
     isFatal: false,
     retriesStart: false,
   };

@@ -1,4 +1,5 @@
 /** Passes each call of an API or an operation to the service that owns it. */
+import { present } from '../base/assert.ts';
 import { forwardReads } from '../content/forward-reads.ts';
 import { passEdits } from '../names/edit-rpc.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
@@ -36,6 +37,7 @@ export function createFacade(context: Context, services: Services): Facade {
     addCar: async (car, how, plan) => copies().addCar(car, how, plan),
     waitForCopies: async (wanted) => copies().waitForCopies(wanted),
     editPorts: () => editPortsOf(context, services),
+    turnOf: (name) => present(context.state.turnOf, 'the operations on names')(name),
     passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
     reads: forwardReads(() => joined(services.content).reads),
     pin: async (cid) => {

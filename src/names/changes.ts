@@ -27,6 +27,8 @@ import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../pins/references.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
+import { withTurns } from '../pins/turns.ts';
+import type { PlanAdd } from '../replication/add.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { corsRows } from '../wire/cors-rules.ts';
@@ -49,6 +51,8 @@ export interface NameChange {
   readonly timeoutMs: Ms;
   /** The version that the name must have; 0 if it must not exist. */
   readonly expectedVersion?: LogIndex | null;
+  /** The attempts before edits must wait for this change. @default 1 */
+  readonly freeAttempts?: number;
 }
 
 export interface Move extends NameChange {
@@ -91,17 +95,30 @@ async function afterLocalApply<T>(deps: CatalogWriter, change: NameChange, resul
   return result;
 }
 
-/** Commits the commands that `plan` returns, and waits until this node has applied them. */
+/**
+ * Commits the commands that `plan` returns, and waits until this node has applied them. `others`
+ * are the further names whose rows they write.
+ */
 export async function changeName<T>(
   deps: CatalogWriter,
   change: NameChange,
   plan: (old: NameRecord | null) => Promise<Plan<T>>,
+  others: readonly string[] = [],
 ): Promise<T> {
+  const { name, freeAttempts } = change;
   const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
-  const result = await commit(
-    propose,
-    async () => plan(await readName(deps, change)),
-    `name ${change.name}`,
+  const result = await withTurns(
+    deps,
+    { names: [name, ...others], freeAttempts },
+    (beforeAttempt) =>
+      commit(
+        propose,
+        async () => {
+          await beforeAttempt();
+          return plan(await readName(deps, change));
+        },
+        `name ${name}`,
+      ),
   );
   return afterLocalApply(deps, change, result);
 }
@@ -215,6 +232,8 @@ async function destinationOf(
   to: Destination,
   old: NameRecord | null,
 ): Promise<Target> {
+  // A second read could find a later state, and a change of settings would look like a move.
+  if ('cid' in to && to.cid === `@${name}` && old !== null) return pinTargetOf(old.versions[0].cid);
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw noName(name);
   return pinTargetOf(versionOf(old, to.version).cid);
@@ -289,7 +308,7 @@ export async function addVersion(
     replaces: (await currentPinOf(deps, known))?.cid,
     staysHere: true,
   };
-  const { result } = await deps.addCar(car, how, async ([root, ...others]) => {
+  const planVersion: PlanAdd<Moved> = async ([root, ...others]) => {
     if (others.length > 0)
       throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
     const old = await readName(deps, move);
@@ -300,7 +319,13 @@ export async function addVersion(
     const indexing = index && deps.search().isEnabled ? [requestIndexing(cid)] : [];
     const sized = { ...put, bytes: root.bytes, blocks };
     return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
-  });
+  };
+  const { result } = await withTurns(deps, { names: [name] }, (beforeAttempt) =>
+    deps.addCar(car, how, async (...given) => {
+      await beforeAttempt();
+      return planVersion(...given);
+    }),
+  );
   return afterLocalApply(deps, move, result);
 }
 

@@ -26,9 +26,14 @@ import {
   standInsWantedSchema,
   type Take,
   type Taken,
+  type TurnGranted,
+  type TurnWanted,
   takenSchema,
   takeRequest,
   takeSchema,
+  turnGrantedSchema,
+  turnRequest,
+  turnWantedSchema,
 } from '../wire/edit-protocol.ts';
 import { decodeNodeMessage } from '../wire/node-message.ts';
 import type { EditCalls } from './edit/api.ts';
@@ -41,6 +46,7 @@ type Holder = Pick<Replication, 'prepare' | 'endUpload' | 'standIns'>;
 interface Editor {
   takeEdits(request: Take): Promise<Taken>;
   takeLegacyEdits(request: EditRequest): Promise<EditOutcome[]>;
+  serveTurn(request: TurnWanted): Promise<TurnGranted>;
 }
 
 export function serveEdits(
@@ -57,6 +63,7 @@ export function serveEdits(
   }
 
   serve(takeRequest, (body) => editor.takeEdits(decodeNodeMessage('edits', takeSchema, body)));
+  serve(turnRequest, (body) => editor.serveTurn(decodeNodeMessage('turn', turnWantedSchema, body)));
   const prepare = createPatchReceiver((request) => holder.prepare(request));
   serve(prepareRequest, (body, from) =>
     prepare(from, decodeNodeMessage('prepare', patchedSchema, body)),
@@ -77,7 +84,7 @@ export function serveEdits(
 export function createEditRpcCalls(
   { mesh, self }: Pick<Node, 'mesh' | 'self'>,
   holder: Holder & Pick<Replication, 'sendLimit'>,
-): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload' | 'standIns'> {
+): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload' | 'standIns' | 'turn'> {
   const sendPatched = createPatchSender();
   return {
     take: async ({ to, request, timeoutMs }) => {
@@ -100,6 +107,10 @@ export function createEditRpcCalls(
       if (to === self) return holder.standIns(request);
       const body = await mesh.request(to, standInsRequest, encode(request), { timeoutMs });
       return decodeNodeMessage('stand-ins answer', standInsAnswerSchema, body);
+    },
+    turn: async ({ to, request, timeoutMs }) => {
+      const body = await mesh.request(to, turnRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('turn answer', turnGrantedSchema, body);
     },
     endUpload: ({ to, request }) =>
       to === self

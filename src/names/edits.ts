@@ -24,11 +24,17 @@ import {
   type EditRequest,
   type TreeChange,
 } from '../wire/edit-message.ts';
-import type { AttributedEdit, Take, Taken } from '../wire/edit-protocol.ts';
+import type {
+  AttributedEdit,
+  Take,
+  Taken,
+  TurnGranted,
+  TurnWanted,
+} from '../wire/edit-protocol.ts';
 import { errorCodeOf } from '../wire/frame.ts';
 import type { NameDeps } from './api.ts';
 import type { NameChange } from './changes.ts';
-import { logMsMax } from './edit/api.ts';
+import { logMsMax, type OwnTurn } from './edit/api.ts';
 import { batchBytesMax, bytesOfEdit } from './edit/queue.ts';
 import { checkEdit } from './edit/rules.ts';
 import {
@@ -80,6 +86,9 @@ export interface Edits {
   /** This method and the next apply the edits that another node has forwarded. */
   take(request: Take): Promise<Taken>;
   takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
+  takeTurn(turn: OwnTurn): Promise<unknown>;
+  endTurn(turn: OwnTurn): void;
+  serveTurn(request: TurnWanted): Promise<TurnGranted>;
   /** Refuses further edits, and waits a moment for those that are under way. */
   finish(): Promise<void>;
 }
@@ -207,6 +216,9 @@ export function createEdits(
   return {
     take: (request) => tracked(machine.request('take', request)),
     takeLegacy: legacy.take,
+    takeTurn: (turn) => machine.request('takeTurn', turn),
+    endTurn: (turn) => machine.post({ type: 'turn-ended', ...turn }),
+    serveTurn: (request) => machine.request('serveTurn', request),
     edit: async (caller, change, changes) => {
       const isLinking = changes.some((one) => linksOutside(change.name, one));
       checkEditor(caller, change.name, isLinking);

@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../base/brand.ts';
 import type { NetworkService } from '../content/transfer/network/network-service.ts';
 import type { Rights } from '../node/access/api.ts';
+import type { Turn } from '../pins/api.ts';
 import { bound } from '../pins/bound.ts';
 import { needing } from '../pins/rights.ts';
 import { expireEveryMs, type Round, releaseEveryMs } from '../pins/rounds.ts';
@@ -42,11 +43,22 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
   const keys = () => import('./ipns/keys.ts');
   const outsideRequest = AsyncLocalStorage.snapshot();
   let editing: Promise<Edits> | undefined;
+  let loadedEdits: Edits | undefined;
+  let turns = 0;
   function edits(): Promise<Edits> {
-    editing ??= import('./edits.ts').then((loaded) =>
-      loaded.createEdits(deps, stop, outsideRequest),
-    );
+    editing ??= import('./edits.ts').then(({ createEdits }) => {
+      loadedEdits = createEdits(deps, stop, outsideRequest);
+      return loadedEdits;
+    });
     return editing;
+  }
+  function turnOf(name: string): Turn {
+    turns += 1;
+    const turn = { name, id: String(turns) };
+    return {
+      take: async () => (await edits()).takeTurn(turn),
+      end: () => loadedEdits?.endTurn(turn),
+    };
   }
   const records = () => import('./ipns/publish.ts');
 
@@ -76,6 +88,8 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
     takeLegacyEdits: (async (request) =>
       (await edits()).takeLegacy(request)) as Edits['takeLegacy'],
+    turnOf,
+    serveTurn: (async (request) => (await edits()).serveTurn(request)) as Edits['serveTurn'],
     follow: needing('write', async (change: NameChange & { readonly source: string }) =>
       (await import('./ipns/follow.ts')).followName(deps, sources, change),
     ),

@@ -67,12 +67,20 @@ export interface CatalogReader {
   freshness(): Freshness;
 }
 
+/** A moment in which the editor of a name commits no edit. Use it through `withTurns`. */
+export interface Turn {
+  /** Resolves once the turn has begun or was not granted. Renews one that has run out. */
+  take(): Promise<unknown>;
+  end(): void;
+}
+
 /** Changes the catalog, and knows when this node may release what it lists. */
 export interface CatalogWriter extends CatalogReader {
   /** Resolves once this node has applied every write that was acknowledged before the call. */
   readIndex(timeoutMs: Ms): Promise<unknown>;
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
+  turnOf(name: string): Turn;
   readonly features: Features;
   /**
    * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they

@@ -10,7 +10,7 @@ import { plural } from '../base/words.ts';
 import type { Holds } from '../catalog/holds.ts';
 import { usersPinsIn } from '../catalog/query-records.ts';
 import { isNameReference, versionReferenceOf } from '../content/formats/name-reference.ts';
-import { commit, idempotencyOf, type Propose } from '../node/replica/commit.ts';
+import { commit, idempotencyOf, type Plan, type Propose } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
@@ -37,12 +37,15 @@ import {
   planChange,
   wantedPinOf,
 } from './rules.ts';
+import { withTurns } from './turns.ts';
 
 /**
  * Lists create no pins while both counts are exceeded. The cluster then works on content that
  * nobody has, and every failed copy takes memory on its node and on the leader.
  */
 const backlogMax = { underReplicated: 20_000, failed: 15_000 };
+/** How often one attempt reads a name that keeps moving. */
+const readsMax = 20;
 
 /** `cid` is a CID in any spelling or `@NAME`. One that is pinned may have a path. */
 export type Asked = { readonly cid: string; readonly expectedVersion?: LogIndex | null } & (
@@ -166,6 +169,12 @@ export async function repeatCommand(
   return { type: 'pin.rm', cid, expectedVersion: Number.MAX_SAFE_INTEGER };
 }
 
+/** The name, if the text is `@NAME` without a version or a path. */
+function wholeNameOf(text: string): string | undefined {
+  const reference = versionReferenceOf(text);
+  return reference?.path === '' && reference.version === undefined ? reference.name : undefined;
+}
+
 /** Resolves each item's CID and checks its fields. */
 async function changesOf(
   deps: PinDeps,
@@ -177,13 +186,13 @@ async function changesOf(
 
   async function changeOf(asked: Asked): Promise<Change> {
     const { expectedVersion } = asked;
-    if (asked.action === 'unpin')
-      return { action: 'unpin', cid: await resolveCid(deps, asked.cid, how), expectedVersion };
+    const ofName = wholeNameOf(asked.cid);
+    if (asked.action === 'unpin') {
+      const cid = await resolveCid(deps, asked.cid, how);
+      return { action: 'unpin', cid, ofName, expectedVersion };
+    }
     const target = await resolveTarget(deps, asked.cid, how);
     const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);
-    const reference = versionReferenceOf(asked.cid);
-    const ofName =
-      reference?.path === '' && reference.version === undefined ? reference.name : undefined;
     const origin = { ofName, isDerived: isDerived(asked.cid) };
     return { action: 'pin', ...target, wanted, expectedVersion, ...origin };
   }
@@ -223,22 +232,28 @@ function requestOf(items: readonly Asked[], changes: readonly Change[]): object 
   return { pin: cid, wanted: asked.fields, expected: expectedVersion };
 }
 
-export async function changePins(
+/** The items of a request as of one read. */
+interface Resolved {
+  readonly changes: readonly Change[];
+  /** Keep the derived CIDs off the IPFS network. */
+  readonly marks: readonly SimpleCommand[];
+  /** `outcomeOf` gives a change's refusal, or the names that keep its pin. */
+  resultsOf(outcomeOf: (change: Change) => Outcome): Changed['results'];
+}
+
+async function resolveItems(
   deps: PinDeps,
   items: readonly Asked[],
   options: ChangeOptions,
-): Promise<Changed> {
-  const { isPartial = false, index: isIndexed = false, idempotencyKey: key } = options;
+): Promise<Resolved> {
+  const { isPartial = false } = options;
   const checked = await changesOf(deps, items, options);
   if (!isPartial) checked.forEach(orThrow);
   const valid = checked.flatMap((change) => (change instanceof AgentError ? [] : change));
   const firstOf = new Map(valid.toReversed().map((change) => [change.cid, change]));
   const changes = valid.filter((change) => firstOf.get(change.cid) === change);
-  if (isIndexed) checkIndexing(deps);
-  const request = options.request ?? requestOf(items, changes);
 
-  /** `outcomeOf` gives a change's refusal, or the names that keep its pin. */
-  const resultsOf = (outcomeOf: (change: Change) => Outcome): Changed['results'] =>
+  const resultsOf: Resolved['resultsOf'] = (outcomeOf) =>
     items.map(({ action, cid: given }, at) => {
       const change = present(checked[at], 'the change of an item');
       if (change instanceof AgentError) return { action, cid: given, refusal: change };
@@ -252,18 +267,56 @@ export async function changePins(
   for (const change of changes)
     if (change.action === 'pin' && change.isDerived)
       marks.push(...(await markDerived(deps, change.cid)));
+  return { changes, marks, resultsOf };
+}
+
+/** Whether a change that was given as `@NAME` no longer concerns that name's current version. */
+async function isOvertaken(deps: PinDeps, changes: readonly Change[]): Promise<boolean> {
+  for (const { ofName: name, cid } of changes) {
+    if (name === undefined) continue;
+    const { value: record } = await deps.query('names.get', { name }, localRead);
+    if (record?.versions[0].cid !== cid) return true;
+  }
+  return false;
+}
+
+export async function changePins(
+  deps: PinDeps,
+  items: readonly Asked[],
+  options: ChangeOptions,
+): Promise<Changed> {
+  const { isPartial = false, index: isIndexed = false, idempotencyKey: key } = options;
+  let resolved = await resolveItems(deps, items, options);
+  const names = resolved.changes.flatMap(({ ofName }) => ofName ?? []);
+  if (isIndexed) checkIndexing(deps);
+  const request = options.request ?? requestOf(items, resolved.changes);
   // A list may fill its entry, and a repeat counts its commands. So its marks are written before
   // it, and again after it, because the leader removes a mark that has no pin.
-  const isList = isPartial || changes.length > 1;
+  const isList = isPartial || resolved.changes.length > 1;
   const markList = (): Promise<void> =>
     commit(proposerOf(deps, { ...plainWrite, timeoutMs: options.timeoutMs }), async () => ({
-      commands: isList ? marks : [],
+      commands: isList ? resolved.marks : [],
       result: () => undefined,
     }));
 
-  await markList();
-  const changed = await commit(proposerOf(deps, options, request), async (attempt) => {
-    const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
+  /** An edit releases the state that `@NAME` stood for, so each attempt resolves it anew. */
+  async function planCurrent(attempt: number, beforeAttempt: () => Promise<void>) {
+    for (let reads = 1; reads <= readsMax; reads++) {
+      await beforeAttempt();
+      if (names.length > 0 && (attempt > 1 || reads > 1)) {
+        resolved = await resolveItems(deps, items, options);
+        await markList();
+      }
+      const { changes } = resolved;
+      const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
+      if (!(await isOvertaken(deps, changes))) return planned;
+    }
+    throw new AgentError('overloaded', `too many changes of name ${names[0]} at once; try again`);
+  }
+
+  async function plan(attempt: number, beforeAttempt: () => Promise<void>): Promise<Plan<Changed>> {
+    const planned = await planCurrent(attempt, beforeAttempt);
+    const { changes, marks, resultsOf } = resolved;
     if (isPartial) checkBacklog(deps, planned);
     const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
     const own = planned.flatMap(({ command }) => (command instanceof AgentError ? [] : command));
@@ -299,7 +352,12 @@ export async function changePins(
       isConditional,
       result,
     };
-  });
+  }
+
+  await markList();
+  const changed = await withTurns(deps, { names }, (beforeAttempt) =>
+    commit(proposerOf(deps, options, request), (attempt) => plan(attempt, beforeAttempt)),
+  );
   await markList();
   return changed;
 }

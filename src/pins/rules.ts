@@ -59,6 +59,8 @@ export interface PinChange extends Conditional, Target {
 export interface UnpinChange extends Conditional {
   readonly action: 'unpin';
   readonly cid: CidText;
+  /** Set if the pin was given as `@NAME`, and is that name's current version. */
+  readonly ofName?: string | undefined;
 }
 
 export type Change = PinChange | UnpinChange;
@@ -131,7 +133,9 @@ export const newPin = ({ cid, spelling }: Target, request: PinRequest, usual: Co
   withGiven(pinPut(cid, request, {}, usual), spelling);
 
 function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
-  const { cid, spelling, wanted, size, expectedVersion = null } = change;
+  const { cid, spelling, wanted, size, ofName } = change;
+  // An edit may release the name's state before this entry, and its holders then drop it.
+  const expectedVersion = change.expectedVersion ?? (ofName && pin ? pin.version : null);
   const { name, expiresAtMs, keepsExisting } = wanted;
   const labels = wanted.labels && withDateOf(pin?.labels, wanted.labels);
   const request = { name, labels, expiresAtMs, ...placementOf(wanted, pin, facts) };

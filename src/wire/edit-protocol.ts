@@ -13,6 +13,7 @@ export const takeRequest = 'take-edits';
 export const prepareRequest = 'prepare';
 export const endUploadRequest = 'end-upload';
 export const standInsRequest = 'stand-ins';
+export const turnRequest = 'name-turn';
 
 const name = z.string().max(64);
 const durationMs = z.number().min(0);
@@ -97,3 +98,16 @@ export type StandInsWanted = z.infer<typeof standInsWantedSchema>;
 /** All holders on which an edit may now rely. */
 export const standInsAnswerSchema = z.looseObject({ peers });
 export type StandInsAnswer = z.infer<typeof standInsAnswerSchema>;
+
+/** Asks an editor to commit no edit of the name for a moment. Release 0.6 refuses the request. */
+export const turnWantedSchema = z.looseObject({
+  name,
+  id: z.string().min(1).max(200),
+  /** Ends the turn with this id. */
+  isOver: z.boolean(),
+});
+export type TurnWanted = z.infer<typeof turnWantedSchema>;
+
+/** How long the turn lasts; 0 if there is none. */
+export const turnGrantedSchema = z.looseObject({ forMs: durationMs });
+export type TurnGranted = z.infer<typeof turnGrantedSchema>;

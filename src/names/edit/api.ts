@@ -12,6 +12,7 @@
  * - A *taker* is a node that accepts new copies.
  * - A *stand-in* is an extra holder that the leader assigns when too few store a state.
  * - A *hole* is a file or folder of which no running node has a complete copy.
+ * - A *turn* is a moment without edits of a name, in which another change of it can commit.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
@@ -28,6 +29,8 @@ import type {
   StandInsWanted,
   Take,
   Taken,
+  TurnGranted,
+  TurnWanted,
 } from '../../wire/edit-protocol.ts';
 import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
@@ -94,6 +97,8 @@ export interface EditCalls extends CatalogCalls {
   take(args: Timed & { to: PeerId; request: Take }): Taken;
   prepare(args: Timed & { to: PeerId; request: Prepare }): CopyStatus;
   endUpload(args: { to: PeerId; request: EndUpload }): unknown;
+  /** Never goes to this node itself. */
+  turn(args: Timed & { to: PeerId; request: TurnWanted }): TurnGranted;
 }
 
 export interface Upload {
@@ -108,6 +113,13 @@ export interface Upload {
   readonly blocks?: Edit['blocks'];
 }
 
+/** A turn for a change that this node makes. */
+export interface OwnTurn {
+  readonly name: string;
+  /** Unique within this process. */
+  readonly id: string;
+}
+
 export interface EditServices {
   /**
    * Makes a client's edit, and waits until this node has applied it. A refused edit never takes
@@ -118,9 +130,15 @@ export interface EditServices {
   take(args: Take): Taken;
   /** Has `min` of the name's holders store content that an edit will link, until `upload-ended`. */
   spread(args: Upload): null;
+  /** Asks the name's editor for a turn, until `turn-ended`. It also returns if none is granted. */
+  takeTurn(args: OwnTurn): null;
+  /** Begins or ends the turn of another node. */
+  serveTurn(args: TurnWanted): TurnGranted;
 }
 
-export type EditEvent = { readonly type: 'upload-ended'; readonly id: string };
+export type EditEvent =
+  | { readonly type: 'upload-ended'; readonly id: string }
+  | ({ readonly type: 'turn-ended' } & OwnTurn);
 
 /** What the machine reads from its node. The functions do no I/O and change nothing. */
 export interface EditView {

@@ -37,6 +37,7 @@ import {
   unknownOutcome,
 } from './queue.ts';
 import { checkEdit, type Quota } from './rules.ts';
+import type { Turns } from './turns.ts';
 
 /** For this long after its own entry, the editor expects to know the name's current version. */
 const currentForMs: Ms = 1000;
@@ -136,9 +137,14 @@ function decideAll({ batch, refusals }: Round, made: EditOutcome): void {
   for (const pending of batch) decide(pending, refusals.get(pending) ?? made);
 }
 
+interface EditorParts {
+  readonly replicator: Replicator;
+  readonly turns: Turns;
+}
+
 export function createEditor(
   context: EditContext,
-  replicator: Replicator,
+  { replicator, turns }: EditorParts,
 ): (name: string, edits: readonly PendingEdit[]) => void {
   const { runtime, query } = context;
   const editorStates = new Map<string, EditorState>();
@@ -249,6 +255,7 @@ export function createEditor(
     const hasExpired = (one: PendingEdit): boolean =>
       !isUndecided(one) || one.deadlineMs <= runtime.nowMs();
     if (accepted.some(hasExpired)) return;
+    if (turns.isTaken(name)) return;
     for (const pending of batch) pending.isSent = true;
     editorState.committed = null;
     queue.timeoutRefusal = noQuorum;
@@ -257,7 +264,8 @@ export function createEditor(
       commands: [claimOf(round, cid, version), ...commands],
     };
     const timeoutMs = logTimeoutOf(runtime, batch);
-    const outcome = yield* attempt(runtime.call('propose', { command, timeoutMs }));
+    const proposal = runtime.call('propose', { command, timeoutMs });
+    const outcome = yield* attempt(turns.proposing(name, proposal));
     if (!outcome.ok) {
       const isUnknown = unknownOutcomeCodes.includes(outcome.error.code);
       return finish(
@@ -377,6 +385,7 @@ export function createEditor(
     const editorState = editorStateOf(name);
     const wasBaseAssumed = editorState.committed !== null;
     const batch = queue.batch(editorState.batchMax);
+    if (batch.length === 0) return;
     const outcome = yield* attempt(tryBatch(name, queue, editorState, batch));
     if (outcome.ok) return;
     editorState.committed = null;
@@ -386,5 +395,15 @@ export function createEditor(
     fail(editorState, batch, refusalOf(outcome.error), mayBeOneEdit);
   }
 
-  return createQueues(runtime, work);
+  function* workBetweenTurns(name: string, queue: Queue): Procedure {
+    if (turns.isTaken(name)) {
+      const editorState = editorStateOf(name);
+      editorState.committed = null;
+      if (editorState.failures === 0)
+        queue.timeoutRefusal = notMade(`another change of name ${name} came first`, 'overloaded');
+    }
+    yield* turns.after(name, work(name, queue));
+  }
+
+  return createQueues(runtime, workBetweenTurns);
 }

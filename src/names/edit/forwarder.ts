@@ -14,6 +14,7 @@ import type { Ticket } from '../../wire/edit-command.ts';
 import type { EditOutcome } from '../../wire/edit-message.ts';
 import type { Taken } from '../../wire/edit-protocol.ts';
 import { commitMsMin, type EditContext, type EditServices } from './api.ts';
+import { inEditorOrder } from './editor-order.ts';
 import {
   createPendingEdit,
   createQueues,
@@ -66,10 +67,9 @@ export function createForwarder(
     return peers;
   }
 
-  /** Prefers the leader, which commits without an extra round trip. */
   function* editorOf(name: string): Procedure<PeerId> {
     const able = (yield* holdersOf(name)).filter(mayEdit);
-    return able.find((peer) => peer === context.leader()) ?? able[0] ?? self;
+    return inEditorOrder(able, context.leader())[0] ?? self;
   }
 
   /** Returns null if the editor has failed, or seems to have. */

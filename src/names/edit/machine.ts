@@ -1,4 +1,4 @@
-/** Wires the forwarder, the editor and the uploads into one step machine. */
+/** Wires the forwarder, the editor, the turns and the uploads into one step machine. */
 import { catalogQueryOf } from '../../replication/machine/catalog-calls.ts';
 import { createRuntime, type Procedure } from '../../replication/machine/runtime.ts';
 import type { Take, Taken } from '../../wire/edit-protocol.ts';
@@ -14,13 +14,17 @@ import { createReplicator } from './copies.ts';
 import { createEditor } from './editor.ts';
 import { createForwarder } from './forwarder.ts';
 import { createPendingEdit, outcomeOf } from './queue.ts';
+import { createTurnRequests } from './turn-requests.ts';
+import { createTurns } from './turns.ts';
 import { createUploads } from './uploads.ts';
 
 export function createEditMachine(view: EditView): EditMachine {
   const { runtime, machineOf } = createRuntime<EditCalls>();
   const context: EditContext = { ...view, runtime, query: catalogQueryOf(runtime) };
   const replicator = createReplicator(context);
-  const editHere = createEditor(context, replicator);
+  const turns = createTurns(runtime);
+  const turnRequests = createTurnRequests(context, turns);
+  const editHere = createEditor(context, { replicator, turns });
   const uploads = createUploads(context, replicator);
 
   function* take({ name, ticket, edits }: Take): Procedure<Taken> {
@@ -35,13 +39,16 @@ export function createEditMachine(view: EditView): EditMachine {
 
   return machineOf<EditServices, EditEvent>({
     start: () => undefined,
-    onEvent: ({ id }) => uploads.end(id),
+    onEvent: (event) =>
+      event.type === 'turn-ended' ? turnRequests.end(event) : uploads.end(event.id),
     // The safety of edits does not depend on clocks.
     onSuspended: () => undefined,
     services: {
       edit: createForwarder(context, editHere),
       take,
       spread: uploads.spread,
+      takeTurn: turnRequests.take,
+      serveTurn: turns.serve,
     },
   });
 }

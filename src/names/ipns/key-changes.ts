@@ -7,6 +7,7 @@ import { wrongField } from '../../base/problem-error.ts';
 import { noName } from '../../catalog/name-versions.ts';
 import { type Ipns, type NameRecord, writeName } from '../../catalog/names.ts';
 import { isName, takesName } from '../../content/formats/name-reference.ts';
+import type { Plan } from '../../node/replica/commit.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { NameDeps } from '../api.ts';
 import { changeName, moveName, type NameChange, readName } from '../changes.ts';
@@ -45,7 +46,7 @@ export async function moveKey(
   const other = { ...change, name: to };
   if ((await readName(deps, other)) === null)
     await moveName(deps, { ...other, expectedVersion: 0 }, { cid: `@${name}` });
-  return changeName(deps, change, async (old) => {
+  async function plan(old: NameRecord | null): Promise<Plan<{ id: string; replaced: boolean }>> {
     const { ipns, commands } = takeKey(name, old);
     const target = await readName(deps, other);
     if (target === null) throw noName(to);
@@ -60,5 +61,6 @@ export async function moveKey(
       commands: [...commands, ...writeName(to, target, { versions: target.versions, settings })],
       result: () => ({ id: ipns.id, replaced }),
     };
-  });
+  }
+  return changeName(deps, change, plan, [to]);
 }

@@ -23,6 +23,8 @@ const pauseMs: Ms = 60_000;
 /** The DHT forgets a record after 48 hours, and its nodes come and go. */
 const republishMs: Ms = 4 * 3_600_000;
 const requestsAtOnce = 8;
+/** A busy public name always has a record due, so the signing rarely makes its edits wait. */
+const freeAttempts = 15;
 
 export interface UpkeepOptions {
   readonly sources: Sources;
@@ -62,7 +64,7 @@ export function createNameUpkeep(deps: NameDeps, options: UpkeepOptions): NameUp
       if (paused.sign.has(name)) continue;
       stop.throwIfAborted();
       const { renewRecord } = await import('./keys.ts');
-      await renewRecord(deps, { name, timeoutMs }).catch((thrown: unknown) => {
+      await renewRecord(deps, { name, timeoutMs, freeAttempts }).catch((thrown: unknown) => {
         // A key that cannot be read stays so, and must not hold up the other names.
         if (!['not-found', 'internal'].includes(asAgentError(thrown).code)) throw thrown;
         paused.sign.set(name, true);

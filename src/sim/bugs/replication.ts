@@ -2,6 +2,7 @@
 
 import { editBugs } from './edits.ts';
 import { moveBugs } from './moves.ts';
+import { nameChangeBugs } from './name-changes.ts';
 import { nameCopyBugs } from './name-copies.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import { sharingBugs } from './sharing.ts';
@@ -298,5 +299,6 @@ export const replicationBugs: readonly PlantedBug[] = [
   ...moveBugs,
   ...sharingBugs,
   ...editBugs,
+  ...nameChangeBugs,
   ...nameCopyBugs,
 ].map((bug) => ({ ...bug, isReplication: true }));

@@ -1,6 +1,6 @@
 /**
  * Simulated clients of names. They write and remove files through any node, repeat a request with
- * its key through another one, revoke their tokens and remove names.
+ * its key through another one, revoke their tokens, and change and remove names.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -15,6 +15,7 @@ import type { AttributedEdit } from '../../wire/edit-protocol.ts';
 import { journal, scratchNames } from './edit-checks.ts';
 import type { Fleet } from './fleet.ts';
 import { blockOfFile } from './model-folders.ts';
+import { changeInTurn } from './name-changes.ts';
 import type { ReplicaProcess } from './replica-process.ts';
 
 export interface EditRequest {
@@ -123,6 +124,12 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
     if (commands.length > 0) anyForwarder()?.propose({ type: 'batch', commands }, () => undefined);
   }
 
+  function changeSettings(): void {
+    const at = anyForwarder();
+    const change = { name: journal, settings: { keep: files + 1 }, delayMs: prng.range(0, 400) };
+    if (at !== null) changeInTurn(fleet, at, change);
+  }
+
   function toggle(name: string): void {
     const file = prng.pick(['x', 'y']);
     const state = fleet.edits.record(name)?.versions[0].cid;
@@ -137,7 +144,8 @@ export function createEditUsers(fleet: Fleet, prng: Prng): EditUsers {
     const kind = prng.int(20);
     const forwarder = anyForwarder();
     if (kind < 10) for (let burst = prng.pick([1, 1, 4]); burst > 0; burst--) write();
-    else if (kind < 17) toggle(prng.pick(scratchNames));
+    else if (kind < 16) toggle(prng.pick(scratchNames));
+    else if (kind < 17) changeSettings();
     else if (kind < 18) removeName(prng.pick(scratchNames));
     else if (kind < 19 && forwarder !== null) revoke(fleet, forwarder, `token${tokens++}`);
     else {

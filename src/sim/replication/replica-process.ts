@@ -235,6 +235,12 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       ),
     take: (args, done) =>
       callPeer(args, (peer, answer) => peer.editor.request('take', args.request, answer), done),
+    turn: (args, done) =>
+      callPeer(
+        args,
+        (peer, answer) => peer.editor.request('serveTurn', args.request, answer),
+        done,
+      ),
     prepare: (args, done) =>
       callPeer(args, (peer, answer) => peer.holder.request('prepare', args.request, answer), done),
     endUpload: ({ to, request }, done) =>

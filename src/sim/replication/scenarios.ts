@@ -11,6 +11,7 @@ import { editStories } from './edit-scenarios.ts';
 import { holeStories } from './hole-scenarios.ts';
 import { lastStateStories } from './last-state-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
+import { nameChangeStories } from './name-change-scenarios.ts';
 import { nameCopyStories } from './name-copy-scenarios.ts';
 import { namePlacementStories } from './name-placement-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
@@ -299,6 +300,7 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   ...editStories,
   ...nameCopyStories,
   ...namePlacementStories,
+  ...nameChangeStories,
   ...holeStories,
   ...lastStateStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

@@ -41,6 +41,8 @@ import {
   standInsWantedSchema,
   takenSchema,
   takeSchema,
+  turnGrantedSchema,
+  turnWantedSchema,
 } from '../../../src/wire/edit-protocol.ts';
 import * as enrolments from '../../../src/wire/enrolment.ts';
 import * as federationMessages from '../../../src/wire/federation-message.ts';
@@ -95,6 +97,8 @@ const schemas = Object.entries<unknown>({
   endUploadSchema,
   standInsAnswerSchema,
   standInsWantedSchema,
+  turnWantedSchema,
+  turnGrantedSchema,
   relaySchema,
   relayAnswerSchema,
   daemonListSchema: DaemonList,

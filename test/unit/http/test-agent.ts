@@ -172,6 +172,7 @@ function editPortsOf(agent: () => TestAgent): EditPorts {
       prepare: ({ request: { cid, blocks } }) =>
         (agent().engine as ContentEngine).prepare({ cid, blocks, lease: { name: '', index: 0 } }),
       endUpload: async () => undefined,
+      turn: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     },
   };
 }
@@ -404,6 +405,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     peerId: () => null,
     nameOf: (peer) => peer,
     editPorts: () => editPortsOf(() => agent),
+    turnOf: (name) => agent.pinset.names.turnOf(name),
     passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],

@@ -145,6 +145,7 @@ export function answersOf(world: World): Handlers<EditCalls> {
     take: ({ to, request }) => ({ outcomes: request.edits.map(() => made(`by ${to}`, 10)) }),
     prepare: () => copyOf('pinned'),
     endUpload: () => null,
+    turn: () => ({ forMs: 3000 }),
   };
 }
 
