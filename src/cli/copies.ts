@@ -65,8 +65,9 @@ export async function warnOfTooFewNodes({ client, io }: Context, min: number): P
 }
 
 function tooFewNodes({ holders }: Shortage, { min }: Pin, target: string): ExitError {
+  const command = /^@[^/:]+$/.test(target) ? `name set ${target.slice(1)}` : `pin add ${target}`;
   const fewer =
-    `To accept ${plural(holders, 'copy', 'copies')}, run \`bellwether pin add ${target} --min ` +
+    `To accept ${plural(holders, 'copy', 'copies')}, run \`bellwether ${command} --min ` +
     `${holders}\`, and give new content --min ${holders}. `;
   return new ExitError(
     'not now',

@@ -9,14 +9,14 @@ function ruleTerms(text: string, earlier?: string[]): string[] {
   throw new InvalidArgumentError('It takes a node or a tag; --anywhere removes a rule.');
 }
 
-export const withRuleOptions = (command: Command): Command =>
+export const withRuleOptions = (command: Command, owner = 'pin'): Command =>
   command
     .option(
       '--on <node|key=value>',
       'only on this node, or on nodes with this tag; repeat for each',
       ruleTerms,
     )
-    .addOption(new Option('--anywhere', "remove the pin's rule").conflicts('on'))
+    .addOption(new Option('--anywhere', `remove the ${owner}'s rule`).conflicts('on'))
     .addOption(
       new Option('--everywhere', 'a copy on every node that may hold it').conflicts('max'),
     );

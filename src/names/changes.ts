@@ -23,8 +23,10 @@ import type { PinRecord } from '../catalog/query-pins.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
 import { type CatalogWriter, latestRead, localRead, plainWrite } from '../pins/api.ts';
-import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
+import { fleetOf, holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
+import { forgetNamePin } from '../pins/name-pins.ts';
+import { placementOf } from '../pins/placement.ts';
 import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../pins/references.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
 import { withTurns } from '../pins/turns.ts';
@@ -32,6 +34,7 @@ import type { PlanAdd } from '../replication/add.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { corsRows } from '../wire/cors-rules.ts';
+import type { PinFields } from '../wire/pin-fields.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import type { NameDeps, PolicyDeps } from './api.ts';
 import type { WantedPolicy } from './bucket-policy.ts';
@@ -55,8 +58,12 @@ export interface NameChange {
   readonly freeAttempts?: number;
 }
 
+export type WantedCopies = Pick<PinFields, 'min' | 'max' | 'on' | 'everywhere'>;
+
 export interface Move extends NameChange {
   readonly settings?: rules.WantedSettings;
+  /** Changes the copies and the rule of this version and all later ones. */
+  readonly copies?: WantedCopies;
   /**
    * The domain of this node's public gateway. A change of `public` or `domain` is checked against
    * it.
@@ -246,6 +253,19 @@ async function firstPolicyOf(deps: NameDeps, { cid }: Target): Promise<NamePolic
   return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);
 }
 
+/** The policy with the changes that the request asks for. Throws `bad-request` or `conflict`. */
+async function changedPolicyOf(
+  deps: NameDeps,
+  policy: NamePolicy,
+  request: WantedCopies = {},
+): Promise<NamePolicy> {
+  if (Object.values(request).every((value) => value === undefined)) return policy;
+  const wanted = wantedPinOf(request, 'body', deps.clusterWallMs);
+  await deps.features.require('name-policies');
+  const placed = placementOf(wanted, policy, await fleetOf(deps, [wanted, policy]));
+  return { ...copiesOf(placed, policy), on: placed.on ?? policy.on };
+}
+
 export async function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
   const { name, keyed = null, expectedVersion = null } = move;
   const rescue = 'cid' in to || to.version !== undefined ? null : await rescueOf(deps, move);
@@ -258,7 +278,8 @@ export async function moveName(deps: NameDeps, move: Move, to: Destination): Pro
     const target = rescue
       ? pinTargetOf(rescue.target.cid)
       : await destinationOf(deps, name, to, old);
-    const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
+    const before = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
+    const policy = await changedPolicyOf(deps, before, move.copies);
     const put = newPin(target, { name, on: ruleOf(policy) }, policy);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
     const isKept = old?.versions.some(({ cid }) => cid === target.cid);
@@ -392,6 +413,7 @@ export function removeName(
     if (old === null) throw noName(name);
     const commands = await planVersionRelease(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
+    commands.push(...(await forgetNamePin(deps, name)));
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
     if (cors !== null) commands.push(corsRows.remove(name, cors.version));
     // A missing row has no version, so only the fence ends the holders' leases.

@@ -25,6 +25,7 @@ import {
   type WriteOptions,
 } from './api.ts';
 import { checkIndexing } from './indexing.ts';
+import { unpinnedCidOf } from './name-pins.ts';
 import { withNamePolicies } from './name-policies.ts';
 import type { Fleet } from './placement.ts';
 import { isDerived, markDerived, resolveCid, resolveTarget } from './references.ts';
@@ -188,8 +189,9 @@ async function changesOf(
     const { expectedVersion } = asked;
     const ofName = wholeNameOf(asked.cid);
     if (asked.action === 'unpin') {
-      const cid = await resolveCid(deps, asked.cid, how);
-      return { action: 'unpin', cid, ofName, expectedVersion };
+      const given = await resolveCid(deps, asked.cid, how);
+      const cid = ofName === undefined ? given : await unpinnedCidOf(deps, ofName, given);
+      return { action: 'unpin', cid, expectedVersion, ...(cid === given && { ofName }) };
     }
     const target = await resolveTarget(deps, asked.cid, how);
     const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);

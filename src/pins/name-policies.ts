@@ -8,6 +8,7 @@ import { type NameRecord, policyOf, writeName } from '../catalog/names.ts';
 import { type PinPut, withKept } from '../catalog/pin-request.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { localRead, type PinDeps } from './api.ts';
+import { recordNamePin } from './name-pins.ts';
 import type { Change, Planned } from './rules.ts';
 
 const setsCopies = ({ keeps = [], on }: PinPut): boolean =>
@@ -44,7 +45,11 @@ async function withPolicies(
   let forName: SimpleCommand[] = [];
   for (const name of names) {
     const { value: record } = await deps.query('names.get', { name }, localRead);
-    if (record !== null && name === ofName) forName = policyCommands(record, command, holds);
+    if (record !== null && name === ofName)
+      forName = [
+        ...policyCommands(record, command, holds),
+        ...(await recordNamePin(deps, name, command, holds)),
+      ];
     else if (record?.settings.copies !== undefined) {
       min = Math.max(min, record.settings.copies.min);
       max = Math.max(max, record.settings.copies.max);

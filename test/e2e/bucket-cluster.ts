@@ -74,9 +74,7 @@ export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
   async function makeBucket(bucket: string, min: number, max: number, on = workers) {
     await put(bucket, '');
     const rule = on.flatMap((node) => ['--on', node]);
-    await must(master, 'pin', 'add', `@${bucket}`, '--min', `${min}`, '--max', `${max}`, ...rule);
-    // Otherwise this state would stay as a pin of its own.
-    await must(master, 'pin', 'rm', `@${bucket}`);
+    await must(master, 'name', 'set', bucket, '--min', `${min}`, '--max', `${max}`, ...rule);
     let holders: string[] = [];
     await eventually(`${bucket} has ${max} holders`, async () => {
       await put(`${bucket}/${randomBytes(8).toString('hex')}`, randomBytes(100));

@@ -65,8 +65,9 @@ test('one node says what it cannot hold, and its gateway outlives a restart and 
   writeFileSync(join(site, 'a.txt'), 'walrus');
   const short = await on('m1', 'sync', site, 'site', '--public', '--wait');
   expect(short).toMatchObject({ exit: 9, err: expect.stringContaining('2 copies need 2') });
-  const [, remedy = ''] = /`bellwether (pin add @site --min 1)`/.exec(short.err) ?? [];
-  expect(await on('m1', ...remedy.split(' '), '--wait')).toMatchObject({ exit: 0 });
+  const [, remedy = ''] = /`bellwether (name set site --min 1)`/.exec(short.err) ?? [];
+  expect(await on('m1', ...remedy.split(' '))).toMatchObject({ exit: 0 });
+  expect(await on('m1', 'sync', site, 'site', '--wait')).toMatchObject({ exit: 0 });
 
   await on('m1', 'pause');
   writeFileSync(join(folder, 'b.txt'), 'narwhal');

@@ -11,18 +11,20 @@ import type { Client, InputOf, Name, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
+import { warnOfTooFewNodes } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { versionsAdvice } from '../help-texts.ts';
 import { readLocalFile } from '../local-tree.ts';
 import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
 import { parseWholeNumber } from '../option-values.ts';
-import { keepOption } from '../pin-options.ts';
+import { keepOption, ruleFieldsOf, withRuleOptions } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
 import { history } from './name-history.ts';
+import { wantedText } from './pin.ts';
 import { publicText } from './public.ts';
 
 /** Longer than any key, so the agent refuses a file that was truncated to this size. */
@@ -30,6 +32,8 @@ const keyBytesMax = 8 * 1024;
 
 interface Options {
   readonly keep?: number;
+  readonly min?: number;
+  readonly max?: number;
   readonly from?: number;
   readonly public?: boolean;
   readonly domain?: string[] | false;
@@ -70,23 +74,43 @@ export async function currentOf({ client }: Context, name: string): Promise<Name
   return 'cid' in found ? found : null;
 }
 
+function copiesText({ copies }: NameWritten): string {
+  if (!copies) return '';
+  const where = copies.on.length > 0 ? `, on ${copies.on.join(', ')}` : '';
+  return `its versions get ${wantedText(copies)} ${copies.max === 1 ? 'copy' : 'copies'}${where}\n`;
+}
+
+/** An edit needs `min` holders, and a further one must copy the whole name first. */
+function warnIfEditsWait({ io }: Context, before: Name | null, min: number): void {
+  if (!before?.edited || !before.copies || min <= before.copies.max) return;
+  io.err(`bellwether: edits of @${before.name} wait until ${min} nodes have all of it\n`);
+}
+
 async function set(context: Context): Promise<void> {
   const { client, args, options, print } = context;
-  const { keep, public: isPublic, domain, ifVersion: expectedVersion } = options as Options;
+  const { keep, min, max, public: isPublic, domain, ifVersion } = options as Options;
+  const copies = { min, max, ...ruleFieldsOf(options) };
   const body = {
     cid: args[1] ?? `@${nameIn(context)}`,
     keep,
     public: isPublic,
     ...siteSettingsOf(context),
     ...nameLimitsOf(context),
+    ...copies,
     ...(domain === false && { domain: null }),
   };
-  if (isPublic ?? (await currentOf(context, nameIn(context)))?.public)
-    await guardStored(context, body.cid);
-  const done = await client.putName({ name: nameIn(context), expectedVersion, body });
+  const needsCurrent = isPublic === undefined || min !== undefined;
+  const before = needsCurrent ? await currentOf(context, nameIn(context)) : null;
+  if (isPublic ?? before?.public) await guardStored(context, body.cid);
+  const done = await client.putName({ name: nameIn(context), expectedVersion: ifVersion, body });
   warnOfRules(context, done);
+  if (min !== undefined) {
+    warnIfEditsWait(context, before, min);
+    await warnOfTooFewNodes(context, min);
+  }
+  const placed = Object.values(copies).some((one) => one !== undefined) ? copiesText(done) : '';
   const kept = context.io.screen && keep ? `it keeps ${plural(keep, 'version')}\n` : '';
-  print(done, () => movedText(context, done) + kept + limitsText(done));
+  print(done, () => movedText(context, done) + kept + placed + limitsText(done));
 }
 
 async function rollback(context: Context): Promise<void> {
@@ -220,9 +244,11 @@ export function addNameCommands(program: Command, act: Act): void {
       'CID, @NAME or gateway URL, optionally with a path (default: its current one)',
     )
     .addOption(keepOption())
+    .option('--min <copies>', 'copies of each version that are enough', parseWholeNumber)
+    .option('--max <copies>', 'copies of each version to make', parseWholeNumber)
     .option('--public', 'let the public gateway serve its current version')
     .option('--no-public', 'make it private again');
-  withSiteOptions(withLimitOptions(setting))
+  withSiteOptions(withLimitOptions(withRuleOptions(setting, 'name')))
     .option('--no-domain', 'remove its host names')
     .action(act(set));
   name.command('ls').description('list names and their current versions').action(act(list));

@@ -1211,6 +1211,10 @@ export interface Operations {
         domain?: (string | string[]) | null;
         listing?: boolean;
         previousFilesMs?: number;
+        min?: number;
+        max?: number;
+        on?: string[];
+        everywhere?: boolean;
       };
     };
     answer: NameWritten;
@@ -3363,6 +3367,8 @@ export interface NameWritten {
   keepForMs: number | null;
   /** The most that its current version and uploads may have */
   quotaBytes: number | null;
+  /** The copies and the rule of each new version; null: those of the current pin */
+  copies: NameCopies | null;
   /** False if the name pointed to this CID already */
   moved: boolean;
   /** What is not honoured: lines of its _redirects and _headers, or its rule */
@@ -3406,6 +3412,8 @@ export interface Name {
   keepForMs: number | null;
   /** The most that its current version and uploads may have */
   quotaBytes: number | null;
+  /** The copies and the rule of each new version; null: those of the current pin */
+  copies: NameCopies | null;
   updatedAt: string;
   /** Whether edits in place made the content of this version */
   edited: boolean;
@@ -5058,6 +5066,11 @@ type IndexingReportFilesWithoutText = {
   inName?: string;
   path: string;
   reason: string;
+};
+type NameCopies = {
+  min: number;
+  max: number;
+  on: string[];
 };
 type PinRequestStatusPin = {
   cid: string;

@@ -21,7 +21,7 @@ import type { Reading } from '../../pins/api.ts';
 import { type PublicAddress, type PublicGateway, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
-import { cidField } from '../../wire/pin-fields.ts';
+import { cidField, pinFieldsSchema } from '../../wire/pin-fields.ts';
 import { previousFilesMsMax } from '../../wire/previous-files.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
@@ -75,7 +75,8 @@ export function createNameRoutes(
     const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
     const site = { domain, domains: domainsOf(settings), listing, previousFilesMs, url };
     const { keepForMs = null, quotaBytes = null } = settings;
-    return { ...key, public: isPublic, ...site, keep, keepForMs, quotaBytes };
+    const copies = settings.copies ? { ...settings.copies, on: [...settings.copies.on] } : null;
+    return { ...key, public: isPublic, ...site, keep, keepForMs, quotaBytes, copies };
   }
 
   function trafficOf(name: string): Sent<'FreshName'>['traffic'] {
@@ -120,7 +121,7 @@ export function createNameRoutes(
   async function move(
     { request, reply }: Exchange,
     query: z.infer<typeof writeQuery>,
-    wanted: Pick<Move, 'name' | 'settings'>,
+    wanted: Pick<Move, 'name' | 'settings' | 'copies'>,
     to: Destination,
   ): Promise<Sent<'NameWritten'>> {
     const expected = expectedVersionOf(request, query.expectedVersion);
@@ -264,14 +265,18 @@ export function createNameRoutes(
         domain: domain.nullable().optional(),
         listing: z.boolean().optional(),
         previousFilesMs: z.int().min(0).max(previousFilesMsMax).optional(),
+        ...pinFieldsSchema.pick({ min: true, max: true, on: true, everywhere: true }).shape,
       }),
       headers: { ...moveHeaders, 'If-None-Match': '* : the name must not exist yet' },
       answers: {
         200: moved,
         409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
       },
-      handle: ({ params: { name }, query, body: { cid, ...settings } }, exchange) =>
-        move(exchange, query, { name, settings }, { cid }),
+      handle: ({ params: { name }, query, body }, exchange) => {
+        const { cid, min, max, on, everywhere, ...settings } = body;
+        const copies = { min, max, on, everywhere };
+        return move(exchange, query, { name, settings, copies }, { cid });
+      },
     }),
     route({
       operationId: 'addNameContent',

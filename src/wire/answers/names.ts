@@ -37,6 +37,10 @@ const fields = {
   keep: int.describe('The number of versions that stay pinned'),
   keepForMs: int.nullable().describe('A version goes this long after it was replaced'),
   quotaBytes: int.nullable().describe('The most that its current version and uploads may have'),
+  copies: z
+    .object({ min: int, max: int, on: texts })
+    .nullable()
+    .describe('The copies and the rule of each new version; null: those of the current pin'),
 };
 
 export const Name = z.object({
