@@ -24,8 +24,6 @@ type Member = Tagged & { readonly peerId: PeerId };
 export interface Eligible {
   readonly needed: number;
   readonly usable: readonly Member[];
-  /** The storing members that do not match the name's rule. */
-  readonly outside: readonly PeerId[];
 }
 
 /** A drained node may go at any moment. Its copy counts only if the other members are too few. */
@@ -43,15 +41,16 @@ function withoutDrained(
   return [...staying, ...holders.slice(0, Math.max(0, needed - staying.length))];
 }
 
-export function eligibleOf(fleet: Fleet, input: PlacementInput): Eligible {
+/** The nodes of `exempt` need not match the name's rule. */
+export function eligibleOf(
+  fleet: Fleet,
+  input: PlacementInput,
+  exempt: readonly PeerId[] = [],
+): Eligible {
   const { policy, tags } = input;
   const storing = fleet.members().filter(({ role }) => isStoring(role));
   const needed = copiesNeeded(policy.min, storing.length);
   const tagged = storing.map((member) => ({ ...member, tags: tags[member.peerId] ?? {} }));
-  const matching = tagged.filter((member) => matches(policy.on, member));
-  return {
-    needed,
-    usable: withoutDrained(matching, needed, fleet, input),
-    outside: tagged.filter((member) => !matching.includes(member)).map(({ peerId }) => peerId),
-  };
+  const allowed = tagged.filter((one) => exempt.includes(one.peerId) || matches(policy.on, one));
+  return { needed, usable: withoutDrained(allowed, needed, fleet, input) };
 }

@@ -1,6 +1,9 @@
 /**
  * Finds the holders of a name's next state. They are those of the name's allocation, which only the
  * leader changes. The editor chooses only for a new name (first-holders.ts).
+ *
+ * So a holder outside the name's rule counts until the leader retires it, which it does once the
+ * holders within the rule have caught up.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { type NamePolicy, policyOf } from '../../catalog/names.ts';
@@ -26,10 +29,10 @@ export interface Placement {
 
 function byAllocation(context: EditContext, input: PlacementInput, pin: PinRecord): Placement {
   const { name, policy, drained } = input;
-  const { needed, usable, outside } = eligibleOf(context, input);
-  const isUsable = (peer: PeerId): boolean => usable.some(({ peerId }) => peerId === peer);
   const { peers } = pin.allocation;
-  const staying = stayingPeersOf(pin).filter((peer) => !outside.includes(peer));
+  const { needed, usable } = eligibleOf(context, input, peers);
+  const isUsable = (peer: PeerId): boolean => usable.some(({ peerId }) => peerId === peer);
+  const staying = stayingPeersOf(pin);
 
   function* standIns(failed: readonly PeerId[]): Procedure<PeerId[]> {
     const to = context.leader();
@@ -55,7 +58,7 @@ function byAllocation(context: EditContext, input: PlacementInput, pin: PinRecor
         ...(withHoles.length > 0 && { withHoles: [...withHoles] }),
         close: slower.filter((peer) => replicator.isClose(name, peer, pin.cid)),
         failing: slower.filter((peer) => replicator.isFailing(name, peer)),
-        outside: peers.filter((peer) => outside.includes(peer)),
+        outside: [],
       };
     },
   };

@@ -34,4 +34,10 @@ export const nameChangeBugs: readonly PlantedBug[] = [
       { file: 'names/edit/turns.ts', find: 'turn.untilMs - scheduler.nowMs()', replace: 'turnMs' },
     ],
   },
+  {
+    name: 'rule-stops-edits',
+    what: 'a holder outside a new rule no longer counts, although its successor is behind',
+    directed: 'a holder outside a new rule counts until its successor is close',
+    edits: [{ file: 'names/edit/holders.ts', find: 'input, peers)', replace: 'input)' }],
+  },
 ];

@@ -6,7 +6,8 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { journal } from './edit-checks.ts';
-import { begin, made, stalled, withName, writerOn } from './edit-steps.ts';
+import { begin, made, processOf, stalled, withName, writerOn } from './edit-steps.ts';
+import { changeInTurn } from './name-changes.ts';
 import { graceMs, speedUp } from './settings.ts';
 import type { Stage } from './stage.ts';
 
@@ -133,6 +134,19 @@ function editOnFormerHolder(stage: Stage): void {
   made(stage, early.answer());
 }
 
+function ruleChanges(stage: Stage): void {
+  const { editor, other, writeUntil } = withBusyName(stage, { min: 2, max: 2 });
+  const copying = stage.fleet.delay(stage.leader, 'store.prepare');
+  const copies = { min: 2, max: 2, on: [editor.id, stage.leader.id] };
+  const change = { name: journal, settings: { copies }, delayMs: 0 };
+  changeInTurn(stage.fleet, processOf(stage, editor), change);
+  if (!writeUntil(copying.isCalled, 1000)) broken(stage.world, 'never-replaced', other.id);
+  if (writeUntil(() => !holds(stage, other), 500)) broken(stage.world, 'replaced-early', other.id);
+  copying.resume();
+  if (!writeUntil(() => !holds(stage, other), 2000))
+    broken(stage.world, 'never-replaced', other.id);
+}
+
 function busyNameHasItsCopies(stage: Stage): void {
   const { writeUntil } = withBusyName(stage, { min: 2, max: 2 });
   const isShort = (): boolean => stage.fleet.acting()?.machine.summary()?.underReplicated !== 0;
@@ -148,5 +162,6 @@ export const namePlacementStories: Record<string, (stage: Stage) => void> = {
   'an absent holder keeps its place beside a stand-in': absentHolderKeepsPlace,
   'a stand-in is cancelled if the holder returns first': standInIsCancelled,
   'no edit relies on a node that has left the allocation': editOnFormerHolder,
+  'a holder outside a new rule counts until its successor is close': ruleChanges,
   'a healthy busy name never counts as short of copies': busyNameHasItsCopies,
 };

@@ -444,12 +444,21 @@ describe('an edit follows the allocation of its name', () => {
     expect(advanceOf(node)).toMatchObject({ stored });
   });
 
-  test('and sends nothing to a holder outside its rule', () => {
-    const copies = { min: 2, max: 2, on: ['node-a', 'node-c'] };
-    const node = startNode({ leader: 'a', record: recordOf('s', 5, { copies }) });
+  const ruled = recordOf('s', 5, { copies: { min: 2, max: 2, on: ['node-a', 'node-c'] } });
+
+  test('and relies on a holder outside its rule while the new one is behind', () => {
+    const node = startNode({ holders: 'abc', leader: 'a', record: ruled });
+    node.hold('prepare', () => node.sent('prepare').at(-1)?.to === 'c');
+    node.take([put('x')]);
+    expect(askedOf(node)).toBe('abc');
+    expect(advanceOf(node)).toMatchObject({ stored: ['a', 'b'], outside: [] });
+  });
+
+  test('and sends nothing to any other node outside its rule', () => {
+    const node = startNode({ holders: 'a', leader: 'a', record: ruled });
     node.take([put('x')]);
     expect(askedOf(node)).toBe('ac');
-    expect(advanceOf(node)).toMatchObject({ stored: ['a', 'c'], outside: ['b'] });
+    expect(advanceOf(node)).toMatchObject({ stored: ['a', 'c'] });
   });
 });
 
