@@ -4,11 +4,11 @@ import { localRead } from '../pins/api.ts';
 import { lostPathsOf } from '../pins/damage.ts';
 import { type Driver, type Handlers, startDriver } from '../replication/drivers/driver.ts';
 import type { NameDeps } from './api.ts';
-import type { EditCalls, EditEvent, EditServices } from './edit/api.ts';
+import type { EditCalls, EditEvent, EditMachine, EditServices } from './edit/api.ts';
 import { createEditMachine } from './edit/machine.ts';
 import { applyToTree } from './edit-tree.ts';
 
-export type EditDriver = Driver<EditServices, EditEvent>;
+export type EditDriver = Driver<EditServices, EditEvent> & Pick<EditMachine, 'shortages'>;
 
 export function startEditDriver(deps: NameDeps, stop: AbortSignal): EditDriver {
   const { view, clock, calls, onFailure } = deps.editPorts();
@@ -39,5 +39,5 @@ export function startEditDriver(deps: NameDeps, stop: AbortSignal): EditDriver {
   });
   const unknown = 'the agent has stopped during the edit, which may have been made';
   stop.addEventListener('abort', () => driver.stop(new AgentError('outcome-unknown', unknown)));
-  return driver;
+  return { ...driver, shortages: machine.shortages };
 }

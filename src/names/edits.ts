@@ -46,6 +46,7 @@ import {
 } from './edit-content.ts';
 import { createDamageNotes } from './edit-damage.ts';
 import { type EditDriver, startEditDriver } from './edit-driver.ts';
+import { type ShortageFinding, shortageFindings } from './edit-findings.ts';
 import { createLeaseStaging } from './edit-uploads.ts';
 import { createLegacyEdits } from './legacy/edit-queue.ts';
 import { createPinStaging } from './legacy/temporary-pins.ts';
@@ -89,6 +90,8 @@ export interface Edits {
   takeTurn(turn: OwnTurn): Promise<unknown>;
   endTurn(turn: OwnTurn): void;
   serveTurn(request: TurnWanted): Promise<TurnGranted>;
+  /** The names whose writes get too few copies, for this node's health. */
+  findings(): ShortageFinding[];
   /** Refuses further edits, and waits a moment for those that are under way. */
   finish(): Promise<void>;
 }
@@ -216,6 +219,7 @@ export function createEdits(
   return {
     take: (request) => tracked(machine.request('take', request)),
     takeLegacy: legacy.take,
+    findings: () => shortageFindings(running?.shortages() ?? []),
     takeTurn: (turn) => machine.request('takeTurn', turn),
     endTurn: (turn) => machine.post({ type: 'turn-ended', ...turn }),
     serveTurn: (request) => machine.request('serveTurn', request),

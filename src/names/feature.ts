@@ -116,6 +116,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
   return {
     operations: { names },
     rounds,
+    findings: () => loadedEdits?.findings() ?? [],
     /** Lets the edits that are under way end, while the node can still commit. */
     finishEdits: (): Promise<void> | undefined => editing?.then((loaded) => loaded.finish()),
   };

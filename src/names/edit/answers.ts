@@ -59,6 +59,10 @@ function causeOf(answer: Outcome<CopyStatus> | undefined): string {
 export const isContentFailure = (answer: Outcome<CopyStatus> | undefined): boolean =>
   isPermanentFailure(answer) || (answer?.ok === true && answer.value.state === 'unavailable');
 
+/** Whether further holders would not have helped. */
+export const isContentAtFault = ({ isFinal, refusal }: MissingCopies): boolean =>
+  isFinal && refusal.code !== 'disk-full';
+
 export function missingCopiesOf(
   context: Pick<EditView, 'members'>,
   answers: Answers,

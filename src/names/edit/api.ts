@@ -165,4 +165,12 @@ export interface EditContext extends EditView {
   readonly query: Query;
 }
 
-export type EditMachine = Machine<EditCalls, EditServices, EditEvent>;
+/** A name whose writes get too few copies, and what they are refused with. */
+export interface Shortage {
+  readonly name: string;
+  readonly refusal: Refusal;
+}
+
+export interface EditMachine extends Machine<EditCalls, EditServices, EditEvent> {
+  shortages(): Shortage[];
+}

@@ -18,8 +18,9 @@ import type { CommandOf, SimpleCommand } from '../../wire/command.ts';
 import { editsMax } from '../../wire/edit-command.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
+import { isContentAtFault } from './answers.ts';
 import { type AppliedTree, commitMsMin, type EditContext, type Holders } from './api.ts';
-import type { Replicator, StoredCopies } from './copies.ts';
+import { type Replicator, type StoredCopies, silentMs } from './copies.ts';
 import { planEntry } from './entry.ts';
 import { placeNextState } from './holders.ts';
 import { findHoles, inheritedHoles } from './holes.ts';
@@ -37,6 +38,7 @@ import {
   unknownOutcome,
 } from './queue.ts';
 import { checkEdit, type Quota } from './rules.ts';
+import type { Shortages } from './shortages.ts';
 import type { Turns } from './turns.ts';
 
 /** For this long after its own entry, the editor expects to know the name's current version. */
@@ -140,11 +142,12 @@ function decideAll({ batch, refusals }: Round, made: EditOutcome): void {
 interface EditorParts {
   readonly replicator: Replicator;
   readonly turns: Turns;
+  readonly shortages: Shortages;
 }
 
 export function createEditor(
   context: EditContext,
-  { replicator, turns }: EditorParts,
+  { replicator, turns, shortages }: EditorParts,
 ): (name: string, edits: readonly PendingEdit[]) => void {
   const { runtime, query } = context;
   const editorStates = new Map<string, EditorState>();
@@ -219,7 +222,9 @@ export function createEditor(
     const edits = accepted.map(({ edit }) => edit);
     const blocks = [...edits.flatMap((edit) => edit.blocks), ...tree.blocks];
     const holes = inheritedHoles(editorState.holes, edits);
+    const begunMs = runtime.nowMs();
     const keepWaiting = (refusal: Refusal): boolean => {
+      if (runtime.nowMs() - begunMs >= silentMs) shortages.note(name, round.base, refusal, begunMs);
       queue.timeoutRefusal = refusal;
       return accepted.every(isUndecided);
     };
@@ -229,6 +234,8 @@ export function createEditor(
       holders,
       keepWaiting,
     });
+    if ('confirmed' in copies || isContentAtFault(copies)) shortages.clear(name);
+    else shortages.note(name, round.base, copies.refusal, begunMs);
     if ('confirmed' in copies) {
       editorState.holes = copies.withHoles.length < copies.confirmed.length ? [] : holes;
       return copies;

@@ -14,6 +14,7 @@ import { createReplicator } from './copies.ts';
 import { createEditor } from './editor.ts';
 import { createForwarder } from './forwarder.ts';
 import { createPendingEdit, outcomeOf } from './queue.ts';
+import { createShortages } from './shortages.ts';
 import { createTurnRequests } from './turn-requests.ts';
 import { createTurns } from './turns.ts';
 import { createUploads } from './uploads.ts';
@@ -22,10 +23,11 @@ export function createEditMachine(view: EditView): EditMachine {
   const { runtime, machineOf } = createRuntime<EditCalls>();
   const context: EditContext = { ...view, runtime, query: catalogQueryOf(runtime) };
   const replicator = createReplicator(context);
+  const shortages = createShortages(context);
   const turns = createTurns(runtime);
   const turnRequests = createTurnRequests(context, turns);
-  const editHere = createEditor(context, { replicator, turns });
-  const uploads = createUploads(context, replicator);
+  const editHere = createEditor(context, { replicator, turns, shortages });
+  const uploads = createUploads(context, replicator, shortages);
 
   function* take({ name, ticket, edits }: Take): Procedure<Taken> {
     const batch = edits.map(({ edit, withinMs }, at) => {
@@ -37,7 +39,7 @@ export function createEditMachine(view: EditView): EditMachine {
     return { outcomes: batch.map(({ outcome = null }) => outcome) };
   }
 
-  return machineOf<EditServices, EditEvent>({
+  const machine = machineOf<EditServices, EditEvent>({
     start: () => undefined,
     onEvent: (event) =>
       event.type === 'turn-ended' ? turnRequests.end(event) : uploads.end(event.id),
@@ -51,4 +53,5 @@ export function createEditMachine(view: EditView): EditMachine {
       serveTurn: turns.serve,
     },
   });
+  return { ...machine, shortages: shortages.shown };
 }

@@ -8,9 +8,11 @@ import { attempt, type Procedure } from '../../replication/machine/runtime.ts';
 import type { Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
+import { isContentAtFault } from './answers.ts';
 import type { EditContext, Upload } from './api.ts';
 import { type Replicator, silentMs } from './copies.ts';
 import { placeNextState } from './holders.ts';
+import type { Shortages } from './shortages.ts';
 
 const retryMs: Ms = 500;
 /** If the forwarder dies, the lease of an upload ends this long after its timeout. */
@@ -22,7 +24,11 @@ export interface Uploads {
   end(id: string): void;
 }
 
-export function createUploads(context: EditContext, replicator: Replicator): Uploads {
+export function createUploads(
+  context: EditContext,
+  replicator: Replicator,
+  shortages: Shortages,
+): Uploads {
   const { runtime, query, self } = context;
   const running = new Map<string, CidText>();
 
@@ -38,17 +44,15 @@ export function createUploads(context: EditContext, replicator: Replicator): Upl
 
   function* spread(upload: Upload): Procedure<null> {
     const { id, name, cid, withinMs, isLeasedHere, blocks = [] } = upload;
-    let deadlineMs = runtime.nowMs() + withinMs;
+    const sinceMs = runtime.nowMs();
+    let deadlineMs = sinceMs + withinMs;
     const keepWaiting = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
     let earlier: Refusal | null = null;
     running.set(id, cid);
     for (;;) {
-      const { holders } = yield* placeNextState(
-        context,
-        name,
-        yield* query('edits.base', { name }),
-      );
+      const base = yield* query('edits.base', { name });
+      const { holders } = yield* placeNextState(context, name, base);
       if (!running.has(id)) throw new AgentError('stopped', 'the upload has ended');
       const begunMs = runtime.nowMs();
       const copies = yield* replicator.replicate({
@@ -73,7 +77,11 @@ export function createUploads(context: EditContext, replicator: Replicator): Upl
         if (isLeasedHere)
           yield* runtime.call('prepare', { to: self, request, timeoutMs: withinMs });
       }
-      if (copies.isFinal || !keepWaiting()) throw new AgentError(errorCodeOf(code), message);
+      if (copies.isFinal || !keepWaiting()) {
+        const isShort = running.has(id) && !isContentAtFault(copies);
+        if (isShort) shortages.note(name, base, refusal, sinceMs);
+        throw new AgentError(errorCodeOf(code), message);
+      }
       yield* runtime.sleep(Math.min(retryMs, deadlineMs - runtime.nowMs()));
     }
   }

@@ -166,12 +166,14 @@ export function startNode(given: Partial<World> = {}) {
     hasFeature: () => !world.isMixed,
     isReachable: (peer) => !world.unreachable.includes(peer),
   });
-  const running = runMachine(createEditMachine(view), Object.fromEntries(recording));
+  const machine = createEditMachine(view);
+  const running = runMachine(machine, Object.fromEntries(recording));
   const sent = <Name extends keyof EditCalls>(name: Name) =>
     calls.filter((call) => call.name === name).map(({ args }) => args as ArgsOf<EditCalls[Name]>);
 
   return {
     ...running,
+    shortages: machine.shortages,
     world,
     answers,
     sent,

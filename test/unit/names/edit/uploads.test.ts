@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import type { EditContext } from '../../../../src/names/edit/api.ts';
 import { type CopyRequest, type Replicator, silentMs } from '../../../../src/names/edit/copies.ts';
 import { notMade } from '../../../../src/names/edit/queue.ts';
+import { createShortages } from '../../../../src/names/edit/shortages.ts';
 import { createUploads, uploadMarginMs } from '../../../../src/names/edit/uploads.ts';
 import { immediately } from '../../../../src/replication/machine/runtime.ts';
 import { copyOf, failing, startNode, type TestNode } from './test-node.ts';
@@ -42,6 +43,7 @@ function spreadUntil(advancesUntilMs: number) {
   const uploads = createUploads(
     context as unknown as EditContext,
     replicator as unknown as Replicator,
+    createShortages(context as unknown as EditContext),
   );
   const upload = { id: 'u', name: 'home', cid: 'c', withinMs: 1200, isLeasedHere: true };
   expect(() => [...uploads.spread(upload)]).toThrow('a has failed');

@@ -1,0 +1,16 @@
+/** Words the shortages of edits as a health reason, from which every member derives an incident. */
+import { plural } from '../base/words.ts';
+import type { Shortage } from './edit/api.ts';
+import { notMade } from './edit/queue.ts';
+
+export interface ShortageFinding {
+  readonly code: 'writes-refused';
+  readonly detail: string;
+}
+
+export function shortageFindings([first, ...others]: readonly Shortage[]): ShortageFinding[] {
+  if (first === undefined) return [];
+  const more = others.length === 0 ? '' : ` and ${plural(others.length, 'other name')}`;
+  const cause = first.refusal.message.replace(notMade('').message, '');
+  return [{ code: 'writes-refused', detail: `a write to ${first.name}${more} fails: ${cause}` }];
+}
