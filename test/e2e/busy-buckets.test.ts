@@ -73,6 +73,23 @@ test('a rollback reaches the state of a holder that has missed one write', async
   await must(master, 'name', 'rm', 'missed');
 });
 
+test('writes that lack holders raise an incident, and fewer copies end it', async () => {
+  const [staying = '', away = ''] = workers;
+  await makeBucket('short', 2, 2, [staying, away]);
+  await cluster.signal(away, 'SIGTERM');
+  const writers = keepBusy('short', { clients: 1 });
+  const incidentOf = async () =>
+    (await cluster.status('witness-1'))?.incidents.find(({ code }) => code === 'writes-refused');
+  await eventually('the incident is raised', async () => ((await incidentOf()) ? null : 'none'));
+  expect((await incidentOf())?.text).toMatch(new RegExp(`write to short fails.*${away}`));
+  await must(master, 'name', 'set', 'short', '--min', '1');
+  await writers.goOn();
+  await eventually('the incident ends', async () => (await incidentOf()) ?? null);
+  await writers.stop();
+  await startAll();
+  await must(master, 'name', 'rm', 'short');
+});
+
 test('a holder of a busy bucket may stop only if the others have its minimum', async () => {
   const [holder = ''] = await makeBucket('needed', 2, 2);
   const writers = keepBusy('needed');

@@ -11,13 +11,14 @@ import { master, newcomer, useBucketCluster, workers } from './bucket-cluster.ts
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';
 import { command } from './operator.ts';
+import { changeRuleOfBusyBucket } from './rule-change.ts';
 import { blocksOf } from './stored-blocks.ts';
 
 /** The only node of the second zone, which therefore holds both twins. */
 const remote = 'worker-3';
 const local = [master, ...workers].filter((node) => node !== remote);
-const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf, keepBusy } =
-  await useBucketCluster((node) => ({ [remote]: 'b', [newcomer]: 'c' })[node] ?? 'a');
+const buckets = await useBucketCluster((node) => ({ [remote]: 'b', [newcomer]: 'c' })[node] ?? 'a');
+const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf, keepBusy } = buckets;
 const acknowledged: string[] = [];
 let resting = '';
 let writers: ReturnType<typeof keepBusy>;
@@ -82,6 +83,10 @@ test('the status, pin verify and what-if find the copies of both', async () => {
   for (const twin of twins()) await must(master, 'pin', 'verify', twin);
   const { out } = await command(cluster, master, 'what-if', '--zone', 'a', '--json');
   expect(JSON.parse(out).pinsLost, out).toBe(0);
+});
+
+test('a rule that moves a further bucket to the other zone fails no write', async () => {
+  await changeRuleOfBusyBucket(buckets, { megabytes: 30 });
 });
 
 test('a restart moves neither', async () => {

@@ -15,6 +15,14 @@ test('a rollback and a new count of versions say what they did', async () => {
   expect(out).toContain('it keeps 3 versions\n');
 });
 
+test('new copies and a rule are shown', async () => {
+  const { cli } = await setUp();
+  const ruled = await cli('name', 'set', 'app', '--min', '1', '--on', 'master-1');
+  expect(ruled.out).toContain('its versions get 1 copy, on master-1\n');
+  const free = await cli('name', 'set', 'app', '--max', '2', '--anywhere');
+  expect(free.out).toContain('its versions get 1 to 2 copies\n');
+});
+
 test('a rollback of one file is refused with the command that does it', async () => {
   const { code, err } = await (await setUp()).cli('name', 'rollback', '@app/docs/a.txt');
   expect([code, err]).toEqual([2, expect.stringContaining('bellwether cp @NAME:VERSION/path')]);
