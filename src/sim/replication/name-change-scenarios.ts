@@ -4,7 +4,7 @@ import { turnMs } from '../../names/edit/turns.ts';
 import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { journal } from './edit-checks.ts';
-import { edit, made, processOf, stalled, withName } from './edit-steps.ts';
+import { begin, made, processOf, stalled, withName } from './edit-steps.ts';
 import { submitEdit } from './edit-users.ts';
 import { changeInTurn } from './name-changes.ts';
 import { speedUp } from './settings.ts';
@@ -61,13 +61,12 @@ function turnFollowsProposal(stage: Stage): void {
 }
 
 function turnOfDeadNode(stage: Stage): void {
-  const { other } = withName(stage);
-  stage.disk(stage.leader).isFull = false;
+  const { editor, other } = withName(stage);
   beginChange(stage, other, 5);
   stage.run(distantMs / 2);
   stage.world.end(other.number, 'kill');
   stage.world.start(other.number);
-  edit(stage, { file: 'next' });
+  made(stage, begin(stage, editor, { file: 'next' })());
 }
 
 export const nameChangeStories: Record<string, (stage: Stage) => void> = {
