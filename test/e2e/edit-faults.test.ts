@@ -246,7 +246,14 @@ describe('a name keeps its own copies and rule', () => {
     await must(first, 'PUT /v1/pins/@ruled', { body: { min: 1, max: 1, on: ['worker-1'] } });
     for (const name of ['loose', 'ruled']) await must(first, `DELETE ${fileAt(`${name}/x`)}`);
     const ruled = await put(first, 'ruled/y', 'on the worker');
-    expect(holdersOf(ruled)).toContain('worker-1');
+    // The old holders count until the worker has caught up.
+    expect(holdersOf(ruled)).not.toEqual([]);
+    await eventually('the worker alone is allocated, and has the state', async () => {
+      const { allocations } = (await ask(first, `GET /v1/pins/${ruled}`)).json;
+      const worker = (await cluster.status('worker-1'))?.node.peerId;
+      const isMoved = `${allocations}` === worker && holdersOf(ruled).includes('worker-1');
+      return isMoved ? null : allocations;
+    });
     expect(await policyOf(ruled)).toEqual({ min: 1, max: 1, on: ['worker-1'] });
     const loose = await policyOf(await put(first, 'loose/y', 'anywhere'));
     expect(loose).toMatchObject({ min: 2, max: 2 });
