@@ -92,7 +92,7 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
         if (leads) for (const loop of loops) loop.wake();
       },
       /** What keeps the loops from their work, for this node's health. */
-      findings: () => announcer?.findings() ?? [],
+      findings: () => [...names.findings(), ...(announcer?.findings() ?? [])],
       finishEdits: names.finishEdits,
       stop: async (): Promise<void> => {
         stopped.abort();

@@ -5,7 +5,7 @@ import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { fenceOfAll } from '../catalog/edit-rows.ts';
 import { belongsToHolders } from '../catalog/holds.ts';
-import { noName, versionOf } from '../catalog/name-versions.ts';
+import { noName } from '../catalog/name-versions.ts';
 import {
   type Follow,
   furtherDomainsOf,
@@ -47,7 +47,7 @@ import {
 } from './edit/rules.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
-import { listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
+import { cidOfVersion, listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
 
 export interface NameChange {
   readonly name: string;
@@ -243,7 +243,7 @@ async function destinationOf(
   if ('cid' in to && to.cid === `@${name}` && old !== null) return pinTargetOf(old.versions[0].cid);
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw noName(name);
-  return pinTargetOf(versionOf(old, to.version).cid);
+  return pinTargetOf(await cidOfVersion(deps, old, to.version));
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */

@@ -64,11 +64,16 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
 
   const upkeep = createNameUpkeep(deps, { sources, stop, onFailure });
   const rounds: Round[] = [
-    { run: () => releaseOldVersions(deps), everyMs: releaseEveryMs, needsLead: true },
-    { run: createTicketExpiry(deps), everyMs: expireEveryMs },
-    { run: upkeep.sign, everyMs: signEveryMs },
-    { run: upkeep.putToKubo, everyMs: exchangeEveryMs },
-    { run: upkeep.follow, everyMs: exchangeEveryMs },
+    {
+      name: 'release-old-versions',
+      run: () => releaseOldVersions(deps),
+      everyMs: releaseEveryMs,
+      needsLead: true,
+    },
+    { name: 'expire-edit-tickets', run: createTicketExpiry(deps), everyMs: expireEveryMs },
+    { name: 'sign-ipns-records', run: upkeep.sign, everyMs: signEveryMs },
+    { name: 'put-ipns-records-to-kubo', run: upkeep.putToKubo, everyMs: exchangeEveryMs },
+    { name: 'follow-ipns-names', run: upkeep.follow, everyMs: exchangeEveryMs },
   ];
   const names = {
     ...bound(deps, {

@@ -28,6 +28,7 @@ export const healthReasonText = phrasesOf({
   'turn-overdue': 'a daemon is not back from a planned restart',
   'previous-key': 'a daemon still uses the previous network key or secret',
   'unknown-peer': 'a daemon has a peer that belongs to no member',
+  'writes-refused': 'writes to a name get too few copies',
   'announcements-overdue': 'its announcements to the IPFS network are overdue',
   'disk-full': 'its disk is full',
   'disk-low': 'its disk is nearly full',

@@ -31,6 +31,7 @@ export const deductions = {
   'log-behind': 0,
   // Another leader would wait for the same thing.
   'indexing-stalled': 0,
+  'writes-refused': 0,
   // The cluster itself works without the IPFS network.
   'dht-unreachable': 0,
   'gateway-unusable': 0,

@@ -25,6 +25,7 @@ import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
 import { type Exposure, fleetIncidents, ownRemoval } from './fleet-incidents.ts';
+import { writesRefused } from './name-writes.ts';
 import { type VoterSituation, voterIncidents } from './voter-incidents.ts';
 
 export type Incident = Answer<'Incident'>;
@@ -855,6 +856,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...pinsShort(situation),
     ...rulesUnmet(situation),
     ...namesStranded(situation),
+    ...writesRefused(situation.members),
     ...statesDetached(situation),
     ...versionsHeldBack(situation),
     ...backupIncidents(situation.backupTargets ?? []),

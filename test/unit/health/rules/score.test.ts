@@ -91,6 +91,7 @@ const alone: [ReasonCode, () => Component][] = [
       'dht-unreachable',
       'gateway-unusable',
       'announcements-overdue',
+      'writes-refused',
       'turn-overdue',
       'previous-key',
       'unknown-peer',
