@@ -66,16 +66,19 @@ export interface MirrorChangesDeps {
   readonly event: EmitEvent;
 }
 
+export async function isPausedAt({ stores }: Pick<Node, 'stores'>, wallMs: Ms): Promise<boolean> {
+  const { pause } = (await stores.catalog.query('operations', {})).value;
+  return pause !== null && !isOver(pause.expiresAtMs, wallMs);
+}
+
 export type MirrorChanges = ReturnType<typeof createMirrorChanges>;
 
 export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) {
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(changeMsMax, 'ipfs-cluster', work, stop);
 
-  async function isPaused({ stores }: Pick<Node, 'stores'>): Promise<boolean> {
-    const { pause } = (await stores.catalog.query('operations', {})).value;
-    return pause !== null && !isOver(pause.expiresAtMs, deps.wallMs());
-  }
+  const isPaused = (node: Pick<Node, 'stores'>): Promise<boolean> =>
+    isPausedAt(node, deps.wallMs());
 
   const mayChange = async (node: Pick<Node, 'stores' | 'replica'>): Promise<boolean> =>
     !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
@@ -158,27 +161,31 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     return known?.writtenAtMs === writtenAtMsOf(entry) ? known.version : 0;
   }
 
-  /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */
-  async function add(to: Target, cid: CidText): Promise<void> {
+  /**
+   * Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. Returns the
+   * entry that it has written, if any.
+   */
+  async function add(to: Target, cid: CidText): Promise<ClusterAllocation | null> {
     // The pin may have been added after the list was read.
-    if ((await readPin(to, cid)) !== null) return;
+    if ((await readPin(to, cid)) !== null) return null;
     const kubo = kuboNow();
     if (kubo !== null && !deps.kuboIsStore) await bring(kubo, cid);
     await deps.announceChange(cid);
     // Read the pin again, because the import may have taken hours.
     const wanted = await newest(to.node, cid);
-    if (wanted === null || isNowhere(wanted)) return;
+    if (wanted === null || isNowhere(wanted)) return null;
     // A peer without a metric can't be allocated yet. A later move adds it.
     const peers = await allocatable(to, wanted.peers);
     const { length } = peers;
     const first =
       length < wanted.peers.length ? { ...wanted, min: length, max: length, peers } : wanted;
-    if (isNowhere(first)) return;
+    if (isNowhere(first)) return null;
     const written = await post(to, first);
     brought.delete(cid);
-    if (written === null) return;
+    if (written === null) return null;
     added.set(cid, { version: wanted.version, writtenAtMs: writtenAtMsOf(written) });
     emitPinned(first);
+    return written;
   }
 
   /**

@@ -19,8 +19,8 @@ export interface MirrorWindow {
   readonly pins: readonly { readonly cid: CidText; readonly pin: PinRecord | null }[];
   /** Whether these are all pins of both sides. */
   readonly isWhole: boolean;
-  /** Moves on to the next window. */
-  advance(): void;
+  /** Moves on to the next window. The lately changed pins among `deferred` are in that one too. */
+  advance(deferred?: ReadonlySet<CidText>): void;
 }
 
 /** `onAdvance` learns whether the scan has returned to its start. */
@@ -57,10 +57,10 @@ export function createMirrorScope(onAdvance: (isAtStart: boolean) => void) {
     return {
       isWhole,
       pins: [...pins.keys()].sort().map((cid) => ({ cid, pin: pins.get(cid) ?? null })),
-      advance: () => {
+      advance: (deferred) => {
         after = end;
-        // A changed pin that is still not as wanted is left to the scan.
-        changed.clear();
+        // Any other changed pin that is still not as wanted is left to the scan.
+        for (const cid of changed) if (!deferred?.has(cid)) changed.delete(cid);
         onAdvance(end === null);
       },
     };

@@ -10,6 +10,7 @@
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
@@ -17,6 +18,8 @@ import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-clie
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import { type ArrivalsDeps, createArrivals } from './arrivals.ts';
+import { createCatchUps } from './catch-ups.ts';
+import { createChangeBudget } from './change-budget.ts';
 import { type CopyProofsDeps, createCopyProofs } from './copy-proofs.ts';
 import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
@@ -30,10 +33,12 @@ import {
 import { createMirrorPace } from './mirror-pace.ts';
 import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope.ts';
 import { isNowhere, matches, narrows, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
+import type { Listed } from './pinset-intake.ts';
 import type { Pinset } from './pinsets.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
 import type { Sightings } from './sightings.ts';
+import { createUnsentPins } from './unsent-pins.ts';
 
 const roundMs: Ms = 3000;
 const listSilentMsMax: Ms = 60_000;
@@ -42,6 +47,8 @@ const changesMax = 64;
 const againMs: Ms = 8000;
 const triedMax = 10_000;
 const leftOutMax = 100_000;
+/** An intake fails if one of its pins changes here at the same time. */
+const intakeTriesMax = 3;
 
 export interface MirrorDeps
   extends Omit<MirrorChangesDeps, 'capacity' | 'proofs' | 'sightings'>,
@@ -68,10 +75,13 @@ export interface MirrorState {
   readonly queued: number;
   /** With one pinset: pins that ipfs-cluster no longer lists, and whose removal is not followed. */
   readonly removalsHeld?: number;
+  /** With one pinset: pins that are new or changed in ipfs-cluster's list, and not yet here. */
+  readonly incoming?: number;
   /** The age of the list from which the mirror knows what users changed in ipfs-cluster. */
   readonly listedAgoMs?: Ms;
 }
 
+const pausedText = 'the cluster is paused';
 const off: MirrorState = { state: 'off', code: null, detail: null, pins: 0, queued: 0 };
 
 export interface Mirror {
@@ -79,6 +89,16 @@ export interface Mirror {
   stop(): Promise<void>;
   trigger(): void;
   state(): MirrorState;
+  /**
+   * With one pinset: lists the service's pins at once and takes the new ones in. Resolves with the
+   * reason why that has failed, or null.
+   */
+  catchUp(): Promise<string | null>;
+}
+
+async function countPins({ stores }: MirrorNode): Promise<number> {
+  const { value } = await stores.catalog.query('stats', {});
+  return value.counts.pins ?? 0;
 }
 
 export function createMirror(deps: MirrorDeps): Mirror {
@@ -93,7 +113,12 @@ export function createMirror(deps: MirrorDeps): Mirror {
   /** The pins that rightly are not in ipfs-cluster, as far as the scan has seen them. */
   const leftOut = new Set<string>();
   const pace = createMirrorPace(deps.nowMs);
-  const scope = createMirrorScope(pace.scanned);
+  const unsent = createUnsentPins();
+  const catchUps = createCatchUps();
+  const scope = createMirrorScope((isAtStart) => {
+    pace.scanned(isAtStart);
+    if (isAtStart) unsent.endScan();
+  });
   const aborter = new AbortController();
   const stop = aborter.signal;
   const capacity = createMirrorCapacity(deps);
@@ -147,7 +172,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const begunMs = deps.nowMs();
     if (pinset !== null && pinset.size() >= windowPins && !pace.isListDue()) return pinset;
     const list = (signal: AbortSignal, goesOn: () => void) =>
-      readServicePinset(to.client, signal, goesOn, sightings?.recorder());
+      readServicePinset(to.client, signal, goesOn, sightings?.recorder(), shared && pinset);
     const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
     pinset?.close();
     pinset = read;
@@ -160,11 +185,12 @@ export function createMirror(deps: MirrorDeps): Mirror {
 
   const hold = ({ cids }: ServicePinset): void => deps.hold({ cids, doubt: pace.noteWork });
 
-  /** Keeps the copy of a large pinset in step with a change. */
+  /** Keeps the copy of a large or shared pinset in step with a change. */
   async function note(to: Target, cid: string): Promise<void> {
-    if (pinset === null || pinset.size() < windowPins) return;
+    if (pinset === null || (!shared && pinset.size() < windowPins)) return;
     const pin = await change.readPin(to, cid);
     pinset?.set(cid, pin);
+    if (pin !== null) unsent.drop(cid);
   }
 
   function noteLeftOut(
@@ -180,7 +206,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     }
   }
 
-  /** How many of our pins ipfs-cluster lacks, judged by the sizes of the two pinsets. */
+  /** How many of our pins ipfs-cluster lacks at least, judged by the sizes of the two pinsets. */
   const absentOf = (total: number, there: ServicePinset): number =>
     Math.max(0, total - leftOut.size - there.size());
 
@@ -191,14 +217,24 @@ export function createMirror(deps: MirrorDeps): Mirror {
 
   async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
     tried.set(wanted.cid, deps.nowMs());
-    const finish = (work: Promise<void>): Promise<void> =>
+    const finish = (work: Promise<unknown>): Promise<void> =>
       work
         .then(() => note(to, wanted.cid))
         .catch(reportFailure('a pin did not get into ipfs-cluster'))
         .finally(() => capacity.arrived(wanted.cid));
     if (known !== undefined) await finish(change.move(to, wanted, known));
-    else await importQueue.begin(wanted.cid, () => finish(change.add(to, wanted.cid)));
+    else await importQueue.begin(wanted.cid, () => finish((shared ?? change).add(to, wanted.cid)));
     stop.throwIfAborted();
+  }
+
+  /** Returns how many pins are still to be taken in. */
+  async function takeIn(pins: NonNullable<typeof shared>, from: Listed, isPaused: boolean) {
+    let incoming = await pins.takeIn(from, isPaused);
+    for (let tries = 1; incoming > 0 && !isPaused && tries < intakeTriesMax; tries++)
+      incoming = await pins.takeIn(from, isPaused);
+    const why = isPaused ? pausedText : `${plural(incoming, 'pin')} could not be taken in`;
+    catchUps.end(incoming === 0 ? null : why);
+    return incoming;
   }
 
   async function share(
@@ -206,47 +242,48 @@ export function createMirror(deps: MirrorDeps): Mirror {
     node: MirrorNode,
     record: FederationRecord,
     endpoint: Endpoint,
-    total: number,
   ): Promise<MirrorState> {
     const to = { client: clientFor(endpoint), node };
     const there = await currentPinset(to);
     hold(there);
-    if (await change.isPaused(node)) {
-      const queued = absentOf(total, there);
-      return {
-        state: 'queued',
-        code: 'paused',
-        detail: 'the cluster is paused',
-        pins: total,
-        queued,
-      };
+    const listed = { to, record, there };
+    const isPaused = await change.isPaused(node);
+    await pins.recordAdded(listed);
+    const incoming = await takeIn(pins, listed, isPaused);
+    const total = await countPins(node);
+    if (isPaused) {
+      const queued = Math.max(unsent.size(), absentOf(total, there));
+      return { state: 'queued', code: 'paused', detail: pausedText, pins: total, queued, incoming };
     }
     for (const cid of arrivals.take(mayTry)) scope.include(cid);
     const window = await scope.next(node, { cids: there.ourCids });
     noteLeftOut(node, record, window);
-    let changes = 0;
-    const mayChange = (cid: string): boolean => {
-      if (changes >= changesMax || stop.aborted || !mayTry(cid)) return false;
-      tried.set(cid, deps.nowMs());
-      changes += 1;
-      return true;
-    };
+    const budget = createChangeBudget({
+      changesMax,
+      isDue: mayTry,
+      isCutShort: () => stop.aborted || catchUps.isWaiting(),
+      onChange: (cid) => tried.set(cid, deps.nowMs()),
+    });
     const cids = window.pins.map(({ cid }) => cid);
-    const absent = absentOf(total, there);
-    const round = { to, record, there, cids, total, absent, mayChange };
-    const { unknown, lacking } = await pins.compare(round);
+    for (const cid of cids) unsent.drop(cid);
+    // The pins that it has never had are no sign of a mass removal.
+    const absent = Math.max(0, absentOf(total, there) - unsent.size());
+    const { unknown, lacking } = await pins.compare({ ...listed, ...budget, cids, total, absent });
     for (const pin of unknown) {
+      unsent.add(pin.cid);
       const wanted = wantedOf(pin, record, node.directory.isMember);
-      if (wanted === null || !mayChange(pin.cid)) continue;
+      if (wanted === null || !budget.mayAdd(pin.cid)) continue;
       if (!(await arrivals.isAwaited(pin.cid, record))) await put(to, wanted);
     }
-    if (changes < changesMax) window.advance();
-    if (changes > 0) rounds.trigger();
+    await pins.recordAdded(listed);
+    window.advance(budget.deferred);
+    if (budget.isUsed()) rounds.trigger();
     const removalsHeld = pins.held();
     const queued = window.isWhole
       ? unknown.length + lacking
-      : Math.max(0, absentOf(total, there) - removalsHeld);
-    return { state: 'mirroring', code: null, detail: null, pins: total, queued, removalsHeld };
+      : Math.max(unsent.size() + lacking, absentOf(total, there) - removalsHeld);
+    const counts = { pins: total, queued, incoming, removalsHeld };
+    return { state: 'mirroring', code: null, detail: null, ...counts };
   }
 
   async function mirror(
@@ -318,8 +355,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     if (!window.isWhole) [pins, queued] = [total, Math.max(queued, absentOf(total, there))];
     if (removed > 0) pace.noteWork();
     if (changes + removed > 0) rounds.trigger();
-    if (paused)
-      return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
+    if (paused) return { state: 'queued', code: 'paused', detail: pausedText, pins, queued };
     reimports.trigger(to);
     if (full.size > 0) {
       const names = [...full].map((peer) => node.directory.nameOf(peer)).join(', ');
@@ -342,7 +378,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     // The end of a held removal changes only its row, which no list of changes has.
     if (isDue && (state.removalsHeld ?? 0) > 0 && appliedIndex !== heldAtIndex) pace.scanAll();
     heldAtIndex = appliedIndex;
-    return !isDue && state.state === 'mirroring' && state.queued === 0;
+    return !isDue && state.state === 'mirroring' && state.queued === 0 && !state.incoming;
   }
 
   async function next(): Promise<MirrorState> {
@@ -353,10 +389,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
       pace.forget(); // another leader may change the pinset
       shared?.forget();
       leftOut.clear();
+      unsent.clear();
       return { ...off, state: 'following' };
     }
-    const { value } = await node.stores.catalog.query('stats', {});
-    const pins = value.counts.pins ?? 0;
+    const pins = await countPins(node);
     const waiting = { state: 'queued', pins, queued: pins } as const;
     const own = record.peers.find((peer) => peer.node === node.self);
     if (own?.kind !== 'ipfs_cluster_service') {
@@ -375,7 +411,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
         hold(pinset);
         return state;
       }
-      if (shared) return await share(shared, node, record, endpoint, pins);
+      if (shared) return await share(shared, node, record, endpoint);
       return await mirror(node, record, endpoint, pins);
     } catch (thrown) {
       pace.noteWork();
@@ -391,7 +427,9 @@ export function createMirror(deps: MirrorDeps): Mirror {
     apartMs: 500,
     run: async () => {
       const begunMs = deps.nowMs();
+      if (catchUps.begin()) pace.forget();
       state = await next();
+      catchUps.end(state.state === 'off' ? null : (state.detail ?? 'the leader has changed'));
       if (state.code !== reportedCode && !stop.aborted) {
         reportedCode = state.code;
         const { code, detail, queued } = state;
@@ -405,6 +443,11 @@ export function createMirror(deps: MirrorDeps): Mirror {
   return {
     start: rounds.start,
     trigger: rounds.trigger,
+    catchUp: async () => {
+      if (shared === undefined) return null;
+      rounds.trigger();
+      return catchUps.ask(stop);
+    },
     stop: async () => {
       aborter.abort();
       await Promise.all([rounds.stop(), importQueue.ended(), reimports.ended()]);

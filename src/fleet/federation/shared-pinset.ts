@@ -1,6 +1,6 @@
 /**
  * A round of the mirror with the engine ipfs-cluster, where both sides have one pinset. What their
- * users changed is taken in first (adoption/intake.ts), and what still differs is written to them.
+ * users changed is taken in first (pinset-intake.ts), and what still differs is written to them.
  * Our leader places the copies.
  *
  * A pin that is made or changed here gets a new entry there, even if an equal one is listed. That
@@ -15,7 +15,7 @@ import type { Copies } from '../../catalog/pin-request.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs, markName } from '../../daemons/cluster/rest.ts';
-import { batchCommandsOf, intakeOf, rowOf } from '../../replication/adoption/intake.ts';
+import { batchCommandsOf, rowOf } from '../../replication/adoption/intake.ts';
 import {
   entryVersionAfter,
   hasLatestEntry,
@@ -34,31 +34,25 @@ import {
   withPolicy,
   writtenAtMsOf,
 } from '../../replication/adoption/their-pins.ts';
-import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorChanges, Target } from './mirror-changes.ts';
 import { isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { createMissingPins, type MissingPinsDeps } from './missing-pins.ts';
+import { createPinsetIntake, type PinsetIntakeDeps } from './pinset-intake.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
 const pageSize = 1000;
 const rowsPerRound = 100;
 const proposeMsMax: Ms = 30_000;
-/** An unknown pin of this age was not added just now. A service has brought it along. */
-const broughtMsMin: Ms = 3_600_000;
 
-export interface SharedPinsetDeps extends MissingPinsDeps {
+export interface SharedPinsetDeps extends MissingPinsDeps, Omit<PinsetIntakeDeps, 'commit'> {
   readonly change: MirrorChanges;
   readonly proofs: Pick<CopyProofs, 'isDue'>;
-  /** This node's service is external or was taken over, so the agents did not found its pinset. */
-  readonly isForeign: boolean;
-  readonly copiesDefault: Copies;
   /** A difference between the two sides is being committed. */
   readonly onWork: () => void;
   readonly event: EmitEvent;
-  readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface Round {
@@ -72,6 +66,8 @@ export interface Round {
   readonly absent: number;
   /** Whether this CID may be changed there now. A true answer uses up one change of the round. */
   readonly mayChange: (cid: CidText) => boolean;
+  /** The same for a pin that ipfs-cluster lacks. These have a limit of their own. */
+  readonly mayAdd: (cid: CidText) => boolean;
 }
 
 export interface Compared {
@@ -122,6 +118,7 @@ function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, hasStranger: b
 export function createSharedPinset(deps: SharedPinsetDeps) {
   const { change } = deps;
   const missingPins = createMissingPins(deps);
+  const intake = createPinsetIntake({ ...deps, commit });
   let rowsAfter: string | null = null;
 
   /** Returns whether all groups were committed. */
@@ -219,7 +216,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     const pin = present(known.pin, 'the pin to make again');
     const wanted = wantedOf(pin, record, to.node.directory.isMember);
     if (wanted === null || isNowhere(wanted)) return [writeRow(known, null)];
-    if (!round.mayChange(known.cid)) return [];
+    if (!round.mayAdd(known.cid)) return [];
     const entryOn = (peers: readonly string[]): TheirPin =>
       entryAgainOf(known, pin, factorsOf(pin, { ...wanted, peers }));
     const written = await change.pinAgain(to, wanted.peers, entryOn);
@@ -259,22 +256,11 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     const rows = await catalog.query('clusterPins.list', { after: rowsAfter, limit: rowsPerRound });
     rowsAfter = rows.value.next;
     const cids = [...new Set([...round.cids, ...rows.value.cids])];
-    const context = {
-      nodes: new Map(
-        record.peers
-          .filter(
-            ({ kind, node }) => kind === 'ipfs_cluster_service' && to.node.directory.isMember(node),
-          )
-          .map(({ peerId, node }) => [peerId, node]),
-      ),
-      usual: deps.copiesDefault,
-      term: to.node.replica.mayAct()?.term ?? 0,
-      nowMs: deps.wallMs(),
-    };
+    const batch = intake.begin(round);
+    const nowMs = deps.wallMs();
     const writes: (readonly SimpleCommand[])[] = [];
     const missing: SharedPin[] = [];
     const unknown: PinRecord[] = [];
-    let takesOver = false;
 
     async function compareOne(known: SharedPin): Promise<readonly SimpleCommand[]> {
       const { cid, pin, row } = known;
@@ -282,17 +268,14 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
       missingPins.uncount(cid);
       if (listed.length === 0) {
         const wanted = pin && wantedOf(pin, record, to.node.directory.isMember);
-        if (wasShared(known, context.nowMs)) missing.push(known);
+        if (wasShared(known, nowMs)) missing.push(known);
         else if (pin === null) return rowAfterRemoval(known);
         else if (wanted !== null && isNowhere(wanted) && !row?.digests) return [];
         else if (row !== null && !isRemovalRow(row)) return [writeRow(known, null)];
-        else if ((pin.expiresAtMs ?? Infinity) > context.nowMs) unknown.push(pin);
+        else if ((pin.expiresAtMs ?? Infinity) > nowMs) unknown.push(pin);
         return [];
       }
-      const writtenFor = Math.max(...listed.map(change.addedFor));
-      const { outcome, commands } = intakeOf(listed, known, context, writtenFor);
-      const isOld = (each: TheirPin): boolean => context.nowMs - writtenAtMsOf(each) > broughtMsMin;
-      takesOver ||= outcome === 'new' && (deps.isForeign || listed.some(isOld));
+      const { outcome, commands } = batch.intakeOf(listed, known);
       if (outcome === 'removed-here') return unpin(round, known);
       if (commands.length > 0 || pin === null) return commands;
       return push(round, known, pin);
@@ -306,10 +289,17 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
         for (const known of page.value) writes.push(await orNothing(known, compareOne(known)));
       }
     } finally {
-      await commit(to, takesOver ? [[takeOver.put('', {})], ...writes] : writes);
+      await batch.commit(writes);
     }
     return { unknown, lacking: await settle(round, missing, round.absent - unknown.length) };
   }
 
-  return { compare, held: missingPins.held, forget: missingPins.forget };
+  return {
+    compare,
+    takeIn: intake.takeIn,
+    add: intake.add,
+    recordAdded: intake.recordAdded,
+    held: missingPins.held,
+    forget: missingPins.forget,
+  };
 }

@@ -56,7 +56,8 @@ export function createService(peerId: string, peers: readonly string[], clock: (
 
   function answer({ method = 'GET', path, query = {} }: Request): unknown {
     const [, kind, cid = ''] = path.split('/');
-    if (kind === 'monitor') return peers.map((peer) => ({ peer, valid: true }));
+    if (kind === 'monitor')
+      return peers.map((peer) => ({ name: 'ping', peer, expire: 0, valid: true }));
     if (method === 'DELETE') return unpin(cid);
     if (method === 'GET') return get(cid);
     const metadata = Object.entries(query).filter(([key]) => key.startsWith('meta-'));
@@ -80,6 +81,7 @@ export function createService(peerId: string, peers: readonly string[], clock: (
 
   return {
     peerId,
+    answer,
     client: client as unknown as DaemonClient,
     get,
     list,

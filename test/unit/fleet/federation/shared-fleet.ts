@@ -53,6 +53,7 @@ interface Agent {
   readonly sightings: ReturnType<typeof createSightings>;
   readonly witness: ReturnType<typeof createWitness>;
   readonly shared: ReturnType<typeof createSharedPinset>;
+  readonly deps: SharedPinsetDeps;
 }
 
 export function createSharedFleet(options: FleetOptions = {}) {
@@ -70,6 +71,8 @@ export function createSharedFleet(options: FleetOptions = {}) {
     refusal: null as 'needs-confirmation' | 'unavailable' | null,
     /** Whether the agents can tell their services' processes apart. */
     knowsProcesses: true,
+    /** Whether a round lasts long enough to commit the rows of the entries that it has added. */
+    recordsAdded: true,
     /** The services whose agents do not answer the leader. */
     silent: new Set<Service>(),
     /** Runs while the leader waits for the other services' answers. */
@@ -99,7 +102,8 @@ export function createSharedFleet(options: FleetOptions = {}) {
     return { value: queries[name](bench.db, args) };
   }
   const node = {
-    stores: { catalog: { query } },
+    self: 'a',
+    stores: { catalog: { query, appliedIndex: () => bench.log.index() } },
     directory: { isMember: () => true },
     replica: { mayAct: () => ({ term: 1 }), proposer: { propose } },
   };
@@ -172,7 +176,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
       },
     };
     const shared = createSharedPinset({ ...deps, ...options.plant?.(deps) });
-    return { service, change, sightings, witness, shared };
+    return { service, change, sightings, witness, shared, deps };
   }
   const agents: Agent[] = services.map(startAgent);
   const leader = () => present(agents[world.leader], 'the leader');
@@ -185,18 +189,20 @@ export function createSharedFleet(options: FleetOptions = {}) {
 
   /** `meanwhile` runs after the pinset was listed. */
   async function round(meanwhile = (): unknown => null) {
-    const { service, change, sightings, shared } = leader();
+    const { service, sightings, shared } = leader();
     await sightings.checkProcess();
     const signal = AbortSignal.any([]);
     const there = await readServicePinset(service.client, signal, () => {}, sightings.recorder());
     meanwhile();
     const to = { client: service.client, node } as unknown as Target;
+    await shared.takeIn({ to, record, there }, false);
     const ours = pins().map(({ cid }) => cid);
     const cids = [...new Set([...ours, ...there.ourCids(null, 10_000)])];
     const sizes = { total: ours.length, absent: Math.max(0, ours.length - there.size()) };
-    const how = { to, record, there, cids, ...sizes, mayChange: () => true };
+    const how = { to, record, there, cids, ...sizes, mayChange: () => true, mayAdd: () => true };
     const compared = await shared.compare(how);
-    for (const { cid } of compared.unknown) await change.add(to, cid);
+    for (const { cid } of compared.unknown) await shared.add(to, cid);
+    if (world.recordsAdded) await shared.recordAdded(how);
     there.close();
     return compared;
   }
@@ -216,6 +222,9 @@ export function createSharedFleet(options: FleetOptions = {}) {
 
   return {
     bench,
+    node,
+    record,
+    leader,
     world,
     services: services as [Service, Service, Service],
     peers,

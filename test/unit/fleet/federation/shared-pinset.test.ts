@@ -330,10 +330,30 @@ test("an entry in the same second as the last one does not count as the pin's la
 });
 
 test('a pin that is removed before it has a row leaves ipfs-cluster too', async () => {
-  const { services, add, remove, round, rowOf } = open();
+  const { services, world, add, remove, round, rowOf } = open();
+  world.recordsAdded = false;
   add(cidOf(0));
   await round();
   remove(cidOf(0));
   await round();
   expect([services[0].list(), rowOf(cidOf(0))]).toEqual([[], null]);
+});
+
+test('an unpin is followed that comes before the round after the add', async () => {
+  const { services, add, ours, removed, round, spread } = open();
+  add(cidOf(0));
+  await round();
+  services[0].unpin(cidOf(0));
+  spread();
+  await round();
+  expect([ours(), removed, services[0].list()]).toEqual([[], [cidOf(0)], []]);
+});
+
+test('a pin that is lost before the round after the add is restored, with the event', async () => {
+  const { services, add, ours, events, round } = open();
+  add(cidOf(0));
+  await round();
+  services[0].kill();
+  await round();
+  expect([ours(), events]).toEqual([[cidOf(0)], ['cluster-pin', 'cluster-pin-restored']]);
 });
