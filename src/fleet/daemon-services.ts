@@ -39,7 +39,10 @@ import type { ArrivalsDeps } from './federation/arrivals.ts';
 import { createFederation, type FederationNode } from './federation/federation.ts';
 import { createFollowerCopies, type FollowerCopy } from './federation/follower-copies.ts';
 import { createKuboPeering } from './federation/kubo-peering.ts';
+import { createLeaderMirror } from './federation/leader-mirror.ts';
+import { createLeftPlaceholders } from './federation/left-placeholders.ts';
 import { createMirror } from './federation/mirror.ts';
+import { isPausedAt } from './federation/mirror-changes.ts';
 import { createPeerRetries } from './federation/peer-retries.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
@@ -77,6 +80,11 @@ export interface DaemonServices extends Daemons {
   findings(): Finding[];
   readonly exposure: Outsiders['exposure'];
   page(): FederationPage | null;
+  /**
+   * Has the leader take in the pins that were added through ipfs-cluster. Resolves with the reason
+   * why some may be missing from the catalog, or null.
+   */
+  catchUpPinset(): Promise<string | null>;
   followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
   /** The peer id of the kubo in which a member stores its copies, or null. */
   kuboIdOf(member: string): Promise<string | null>;
@@ -222,6 +230,18 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     kuboIsStore,
     bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
   });
+  const leaderMirror = createLeaderMirror({
+    ...common,
+    mirror,
+    isShared: engine === 'ipfs-cluster',
+    record: () => (handOver.isRetired() ? null : federation.record()),
+  });
+  const placeholders = createLeftPlaceholders({
+    ...common,
+    nowMs,
+    daemons: () => daemons,
+    isPaused: () => isPausedAt(present(node(), 'the node'), clock.wallMs()),
+  });
 
   const followers = createFollowerCopies({
     ...common,
@@ -248,11 +268,14 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       retries.start();
       peering.start();
       mirror.start();
+      leaderMirror.start();
+      placeholders.start();
       followers.start();
       evidence.start();
       handOver.start();
       leftovers.serve();
     },
+    catchUpPinset: leaderMirror.catchUp,
     followerCopies: followers.of,
     kuboIdOf: peering.kuboIdOf,
     adoptedPeerAt: handOver.adoptedPeerAt,
@@ -260,6 +283,8 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     stop: async (how) => {
       await Promise.all([
         mirror.stop(),
+        leaderMirror.stop(),
+        placeholders.stop(),
         guard.stop(),
         retries.stop(),
         peering.stop(),
@@ -283,7 +308,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
           trusted: peer.trusted,
         })),
         leaderService: federation.leaderService(),
-        mirror: mirror.state(),
+        mirror: leaderMirror.state(),
         followers: followers.totals(),
       };
     },
