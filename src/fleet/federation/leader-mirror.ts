@@ -77,6 +77,7 @@ export function createLeaderMirror(deps: LeaderMirrorDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'read-mirror-backlog',
     periodMs: roundMs,
     stretch: () => {
       const members = deps.node()?.directory.configuration().members.length ?? 0;

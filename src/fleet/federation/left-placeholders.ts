@@ -61,6 +61,7 @@ export function createLeftPlaceholders(deps: LeftPlaceholdersDeps) {
   }
 
   const rounds = createReconcileLoop({
+    name: 'remove-left-placeholders',
     periodMs: roundMs,
     run: round,
     onFailure: (error) => {
