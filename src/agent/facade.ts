@@ -111,6 +111,7 @@ export function createFacade(context: Context, services: Services): Facade {
       node: () => joined(node),
       view: () => joined(view),
       content: () => joined(services.content),
+      catchUpPinset: daemons.catchUpPinset,
       clock: context.clock,
       onFailure: context.onFailure,
       onNewEpoch: context.options.onNewEpoch ?? null,

@@ -61,6 +61,7 @@ export function manifestOf(
     pins,
     sentBytes: 0,
     linearizable: header.linearizable,
+    ...(header.pinsetLack !== undefined && { pinsetLack: header.pinsetLack }),
     pinsMissing: [],
     pinsExcused: [],
     keysLeftOut: [...facts.keysLeftOut],

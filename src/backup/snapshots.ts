@@ -22,6 +22,8 @@ export const manifestSchema = z.object({
   sentBytes: z.int(),
   /** Whether a leader has confirmed that it has the latest writes. */
   linearizable: z.boolean(),
+  /** Why it may lack the latest pins that were added through ipfs-cluster. */
+  pinsetLack: z.string().optional(),
   /** The pins of which no node had every block. */
   pinsMissing: texts,
   /** The missing pins that do not make the snapshot incomplete; see `rootsOf`. */
@@ -98,9 +100,10 @@ export function pinsLacking({ pinsMissing, pinsExcused }: Manifest): string[] {
 }
 
 export function isComplete(manifest: Manifest): boolean {
-  const { keysLeftOut, s3KeysLeftOut, linearizable } = manifest;
+  const { keysLeftOut, s3KeysLeftOut, linearizable, pinsetLack } = manifest;
   const hasKeys = keysLeftOut.length === 0 && !s3KeysLeftOut;
-  return linearizable && hasKeys && pinsLacking(manifest).length === 0;
+  const isLatest = linearizable && pinsetLack === undefined;
+  return isLatest && hasKeys && pinsLacking(manifest).length === 0;
 }
 
 /** Whether it was complete when it was made, and covers the whole cluster. */

@@ -21,12 +21,14 @@ export function federationLines(
   { mirror, followers = [] }: Federation,
   engine: string,
 ): [string, string][] {
-  const { detail, queued, removalsHeld = 0, listedAgoMs = 0 } = mirror;
+  const { detail, queued, incoming = 0, removalsHeld = 0, listedAgoMs = 0 } = mirror;
   const lines: [string, string][] = [];
   // Without its service, the leader does not know how many pins wait.
   if (detail !== null) lines.push(['pinset', `changes to ipfs-cluster wait: ${clean(detail)}`]);
   else if (engine === 'ipfs-cluster' && queued > 0)
     lines.push(['pinset', `${plural(queued, 'pin')} not yet in ipfs-cluster`]);
+  if (incoming > 0)
+    lines.push(['pinset', `${plural(incoming, 'pin')} of ipfs-cluster not yet taken in`]);
   if (removalsHeld > 0)
     lines.push([
       'pinset',

@@ -44,6 +44,8 @@ const headerSchema = z.looseObject({
   node: z.looseObject({ name: z.string().max(128), peerId: z.string().max(128) }),
   /** The backup holds every write that was acknowledged before it was begun. */
   linearizable: z.boolean(),
+  /** Why it may lack the latest pins that were added through ipfs-cluster. */
+  pinsetLack: z.string().max(1024).optional(),
   withBlocks: z.boolean(),
 });
 export interface BackupHeader {
@@ -58,6 +60,7 @@ export interface BackupHeader {
   readonly meta: SnapshotMeta;
   readonly node: { readonly name: string; readonly peerId: PeerId };
   readonly linearizable: boolean;
+  readonly pinsetLack?: string | undefined;
   readonly withBlocks: boolean;
 }
 

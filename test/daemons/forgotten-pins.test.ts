@@ -1,4 +1,6 @@
 /** Three masters keep their acknowledged files while their ipfs-cluster services lag and forget. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
 
@@ -89,4 +91,27 @@ test("a new leader keeps a pin that only the old leader's service has had", asyn
   await poll(() => fleet.pinset(third)).toContain(cid);
   await act(leader, 'start');
   await expectAllFiles();
+});
+
+test('a backup has a pin that ipfs-cluster has just acknowledged, or is incomplete', async () => {
+  const { leader, next } = await roles();
+  const { data } = fleet.cluster.node(next);
+  const key = join(data, 'backup.key');
+  writeFileSync(key, 'correct horse battery staple', { mode: 0o600 });
+  const toTarget = ['--to', join(data, 'saved'), '--key-file', key, '--json'];
+  const body = new FormData();
+  body.set('file', new Blob(['just added']), 'just-added');
+  const url = (await fleet.cluster.daemon(leader, service))?.url;
+  const added = await fetch(`${url}/add?local=true`, { method: 'POST', body });
+  expect(await added.text()).toContain('just-added');
+  const made = JSON.parse(await fleet.cli(next, 'backup', ...toTarget));
+  expect(made).toMatchObject({ complete: true, pins: files.size + 1, pinsMissing: [] });
+
+  // The pause keeps the leader from handing over.
+  await fleet.cli(leader, 'pause');
+  await fleet.cli(leader, 'daemon', 'stop', service);
+  expect(await fleet.run(next, 'backup', join(data, 'cluster.backup'))).toMatchObject({
+    exit: 9,
+    out: expect.stringContaining('may lack the latest pins that were added through ipfs-cluster'),
+  });
 });

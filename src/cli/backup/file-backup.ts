@@ -73,11 +73,16 @@ function keysText(keys: Keys): string {
   );
 }
 
+export const pinsetLackText = (why: string): string =>
+  `it may lack the latest pins that were added through ipfs-cluster (${clean(why)})`;
+
 function backupText(facts: BackupInfo): string {
   const { createdAt, clusterId, epochNumber, epoch, index, pins, members } = facts;
   const whole = facts.linearizable
     ? ''
     : 'No leader could be asked: writes acknowledged elsewhere may be missing.\n';
+  const { pinsetLack } = facts;
+  const warning = pinsetLack === undefined ? '' : `warning: ${pinsetLackText(pinsetLack)}\n`;
   const complete = plural(facts.pinsWithBlocks, 'pin');
   const blocks =
     facts.blocks === null
@@ -87,7 +92,7 @@ function backupText(facts: BackupInfo): string {
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
     `log entry ${index}, ${plural(members, 'member')}, ${plural(pins, 'pin')}, ` +
     `catalog digest ${facts.digest}\n` +
-    `${blocks}\n${missingText(facts)}${whole}`
+    `${blocks}\n${missingText(facts)}${whole}${warning}`
   );
 }
 
@@ -112,10 +117,11 @@ function targetOf(file: string): string {
 
 /** What the backup lacks that an earlier one may have, or null. */
 function lackOf(facts: BackupInfo, wantsKeys: boolean): string | null {
-  const { pinsMissing, linearizable } = facts;
+  const { pinsMissing, linearizable, pinsetLack } = facts;
   const { count } = pinsMissing ?? { count: 0 };
   if (count > 0) return `no member had all blocks of ${plural(count, 'pin')}; the rest is in it`;
   if (!linearizable) return 'no leader could be asked: it may lack what was written last';
+  if (pinsetLack !== undefined) return pinsetLackText(pinsetLack);
   const leftOut = keysThatAre('leftOut', facts);
   return wantsKeys && leftOut ? `the agent could not give ${leftOut}; the rest is in it` : null;
 }
@@ -128,7 +134,8 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
   if (before === null) return true; // an unreadable file is not overwritten
   const { epoch, index } = before.facts;
   const isContained = epoch === facts.epoch && index <= facts.index;
-  if (!facts.linearizable && !isContained) return true;
+  const isLatest = facts.linearizable && facts.pinsetLack === undefined;
+  if (!isLatest && !isContained) return true;
   if (keysOnlyIn(before.facts, facts) !== '') return true;
   const whole = new Set(before.whole);
   return missing === null ? whole.size > 0 : missing.some((cid) => whole.has(cid));

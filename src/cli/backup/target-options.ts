@@ -18,7 +18,7 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf, withSpellings } from '../passphrase.ts';
 import { firstOf } from '../table.ts';
-import { keyListText, type Options } from './file-backup.ts';
+import { keyListText, type Options, pinsetLackText } from './file-backup.ts';
 
 const shownMax = 10;
 
@@ -100,7 +100,7 @@ export function onlyNamesOf({ only }: Options): string[] | null {
 
 /** Why a snapshot is incomplete, or null. */
 export function lackOf(manifest: Manifest): string | null {
-  const { linearizable } = manifest;
+  const { linearizable, pinsetLack } = manifest;
   const pinsMissing = pinsLacking(manifest);
   const keys = keyListText(manifest.keysLeftOut, manifest.s3KeysLeftOut);
   const lacks = [
@@ -109,6 +109,7 @@ export function lackOf(manifest: Manifest): string | null {
         `(${firstOf(pinsMissing, shownMax)})`,
     keys && `the agent could not give ${keys}`,
     !linearizable && 'no leader could be asked, so it may lack what was written last',
+    pinsetLack !== undefined && pinsetLackText(pinsetLack),
   ];
   return lacks.filter(Boolean).join('; ') || null;
 }

@@ -3002,6 +3002,8 @@ export interface Federation {
     detail: string | null;
     pins: number;
     queued: number;
+    /** Pins that are new or changed in ipfs-cluster, and not yet here */
+    incoming?: number;
     /** Pins that ipfs-cluster has dropped and we keep */
     removalsHeld?: number;
     /** The age of the leader's list of ipfs-cluster's pins */

@@ -26,6 +26,8 @@ export interface BackupDeps {
   /** Throws `unavailable` before the agent has joined. */
   readonly content: () => Pick<NodeContent, 'ready' | 'engine'>;
   readonly node: () => Pick<Node, 'replica' | 'stores' | 'member' | 'certificate'>;
+  /** Takes in the pins that were added through ipfs-cluster. Returns why it could not, or null. */
+  readonly catchUpPinset: () => Promise<string | null>;
   readonly clock: Clock;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -78,7 +80,9 @@ export async function openBackup(
   withBlocks: boolean,
 ): Promise<AsyncIterable<Uint8Array>> {
   const node = deps.node();
-  const linearizable = await caughtUp(deps);
+  const hasLeader = await caughtUp(deps);
+  const pinsetLack = hasLeader ? await deps.catchUpPinset() : null;
+  const linearizable = hasLeader && (await caughtUp(deps));
   const blocks = withBlocks ? await blocksOf(deps) : null;
   const { path, meta } = await snapshotOf(node);
   const { name, peerId } = node.certificate();
@@ -94,6 +98,7 @@ export async function openBackup(
     meta,
     node: { name, peerId },
     linearizable,
+    ...(pinsetLack !== null && { pinsetLack }),
     withBlocks,
   };
   async function* whole(): AsyncGenerator<Uint8Array> {

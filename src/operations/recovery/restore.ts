@@ -63,6 +63,8 @@ export interface BackupInfo {
   readonly index: number;
   readonly digest: string;
   readonly linearizable: boolean;
+  /** Why it may lack the latest pins that were added through ipfs-cluster. */
+  readonly pinsetLack?: string;
   readonly node: string;
   readonly members: number;
   readonly pins: number;
@@ -100,6 +102,7 @@ function backupInfoOf(
     index: meta.index,
     digest: catalog.digest,
     linearizable,
+    ...(header.pinsetLack !== undefined && { pinsetLack: header.pinsetLack }),
     node: node.name,
     members: meta.configuration.members.length,
     pins: catalog.pins.length,

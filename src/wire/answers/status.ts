@@ -132,6 +132,9 @@ export const Federation = z.object({
     detail: text.nullable(),
     pins: int,
     queued: int,
+    incoming: int
+      .optional()
+      .describe('Pins that are new or changed in ipfs-cluster, and not yet here'),
     removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
     listedAgoMs: int.optional().describe("The age of the leader's list of ipfs-cluster's pins"),
   }),

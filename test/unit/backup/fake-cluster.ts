@@ -57,7 +57,7 @@ export async function fakeCluster() {
   /** Each run adds a day. */
   const clock = { wallMs: Date.UTC(2020, 0, 0) };
   /** What the next catalogs say of their history. */
-  const line = { epochNumber: 1, epoch, linearizable: true };
+  const line = { epochNumber: 1, epoch, linearizable: true, pinsetLack: '' };
   const { write, run } = scratchHome();
   const keyFile = write('key', passphrase);
 
@@ -95,6 +95,7 @@ export async function fakeCluster() {
         meta,
         node: { name: 'a', peerId },
         linearizable: line.linearizable,
+        ...(line.pinsetLack !== '' && { pinsetLack: line.pinsetLack }),
         withBlocks: false,
       } as const;
       return encodeBackup({ header, catalog: createReadStream(path), blocks: null });

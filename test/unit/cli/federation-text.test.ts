@@ -17,3 +17,11 @@ test('a follower that lacks its only pin is not said to get none', () => {
     ['follower', 'l1 holds 0 pins of ipfs-cluster, 0 B in kubo; it lacks 1 pin'],
   ]);
 });
+
+test('each direction of the backlog has its line', () => {
+  const both = { ...mirror, queued: 5, incoming: 2 };
+  expect(federationLines({ mirror: both, followers: [] }, 'ipfs-cluster')).toEqual([
+    ['pinset', '5 pins not yet in ipfs-cluster'],
+    ['pinset', '2 pins of ipfs-cluster not yet taken in'],
+  ]);
+});

@@ -149,6 +149,30 @@ test('a wrong name is refused before anything is made', async () => {
   });
 });
 
+test("a backup takes ipfs-cluster's pins in before its snapshot, and notes a failure", async () => {
+  const path = join(dir, '1.snapshot');
+  const steps: string[] = [];
+  const snapshot = async () => {
+    steps.push('snapshot');
+    writeFileSync(path, 'catalog');
+    return { path, index: 1 };
+  };
+  const node = {
+    replica: { read: async () => steps.push('read'), snapshotMeta: () => ({}) },
+    stores: { catalog: { snapshot } },
+    certificate: () => ({ name: 'master-1', peerId: 'a' }),
+    member: {},
+  };
+  const catchUpPinset = async () => {
+    steps.push('catch up');
+    return 'the service is stopped';
+  };
+  const deps = { node: () => node, clock: { wallMs: () => 0 }, catchUpPinset };
+  const bytes = await openBackup(deps as unknown as Parameters<typeof openBackup>[0], false);
+  expect(Buffer.concat(await Array.fromAsync(bytes)).includes('the service is stopped')).toBe(true);
+  expect(steps).toEqual(['read', 'catch up', 'read', 'snapshot']);
+});
+
 test('a backup that nobody waits for any more leaves no snapshot', async () => {
   const path = join(dir, '1.snapshot');
   const node = {
@@ -164,7 +188,7 @@ test('a backup that nobody waits for any more leaves no snapshot', async () => {
     certificate: () => ({ name: 'master-1', peerId: 'a' }),
     member: {},
   };
-  const deps = { node: () => node, clock: { wallMs: () => 0 } };
+  const deps = { node: () => node, clock: { wallMs: () => 0 }, catchUpPinset: async () => null };
   const bytes = await openBackup(deps as unknown as Parameters<typeof openBackup>[0], false);
   expect(readdirSync(dir)).toEqual(['1.snapshot']);
   const body = Readable.from(bytes, { objectMode: false });
