@@ -1,5 +1,5 @@
 /** A cluster whose log has gone back goes on with its target, and a restore takes its own history. */
-import { cpSync, globSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openOrInitRepository } from '../../src/backup/repository.ts';
@@ -51,6 +51,13 @@ async function started(voters: string[]) {
 test('a forced epoch that is given up hides no later backup', async () => {
   const voters = [a, b, 'worker-1'];
   const { cluster, cli, run, json, from, target, write, read, backUp } = await started(voters);
+  // The two will have to find each other without their configured peer.
+  const knowsAll = (node: string) => {
+    const file = join(cluster.node(node).data, 'addresses.json');
+    return existsSync(file) && Object.keys(JSON.parse(readFileSync(file, 'utf8'))).length === 3;
+  };
+  const areSaved = () => voters.slice(1).every(knowsAll) || null;
+  await until("the voters' addresses are saved", areSaved, { deadlineMs: 60_000 });
   await Promise.all(voters.slice(1).map((node) => cluster.signal(node, 'SIGKILL')));
   const recovers = async () =>
     (await run(a, 'recover', '--force-new-epoch', '--yes-old-epoch', '1')).exit === 0 || null;

@@ -297,7 +297,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
       processes.map(async ({ name, logFile }) => ({
         name,
         election: (await status(name))?.election ?? null,
-        log: readFileSync(logFile, 'utf8').slice(-600),
+        log: existsSync(logFile) ? readFileSync(logFile, 'utf8').slice(-600) : null,
       })),
     );
 

@@ -1,8 +1,8 @@
 /**
  * Persists the members' last known addresses, so that a cluster whose nodes all went down
  * reconnects even if the configured peers have moved. This node's own addresses are kept too,
- * because another member may have them next time. These are only hints: a missing or broken file
- * costs nothing but time.
+ * because another member may have them next time. A voter's first address is saved at once: if
+ * the configured peer is lost, the other voters have no other way to find each other.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,6 +16,8 @@ import type { Directory } from '../replica/peer-directory.ts';
 const writeDelayMs = 1000;
 const addressesMax = 16;
 const schema = z.record(z.string().max(128), z.array(z.string().max(256)).max(addressesMax));
+
+type Book = Record<PeerId, readonly string[]>;
 
 export interface AddressBookDeps {
   readonly dir: string;
@@ -38,15 +40,26 @@ export function createAddressBook({ dir, own, onFailure }: AddressBookDeps): Add
   let timer: NodeJS.Timeout | null = null;
   let writing: Promise<void> = Promise.resolve();
   let written = '';
-  let last: Record<PeerId, readonly string[]> = {};
+  let last: Book = {};
+  let saved: Book = {};
+  let isStopped = false;
+  let writePending: (() => void) | null = null;
+
+  const hasUnsavedVoter = (directory: Directory): boolean =>
+    directory
+      .meshPeers()
+      .some(({ peerId, votes, addresses }) => votes && addresses.length > 0 && !(peerId in saved));
 
   function write(directory: Directory): void {
+    if (timer !== null) clearTimeout(timer);
     timer = null;
-    const book: Record<PeerId, readonly string[]> = {};
+    writePending = null;
+    const book: Book = {};
     for (const { peerId, addresses } of directory.meshPeers())
       if (addresses.length > 0) book[peerId] = addresses;
     const ownAddresses = [...own(), ...(last[directory.self] ?? [])];
     book[directory.self] = [...new Set(ownAddresses)].slice(0, addressesMax);
+    saved = book;
     const text = JSON.stringify(book);
     if (text === written) return;
     written = text;
@@ -60,17 +73,22 @@ export function createAddressBook({ dir, own, onFailure }: AddressBookDeps): Add
       try {
         written = await readFile(path, 'utf8');
         last = schema.parse(JSON.parse(written));
+        saved = last;
         for (const [peer, addresses] of Object.entries(last)) directory.hint(peer, addresses);
       } catch (error) {
         if (systemCode(error) !== 'ENOENT') onFailure('the address book could not be read', error);
       }
       directory.onChange(() => {
-        timer ??= setTimeout(() => write(directory), writeDelayMs);
+        if (isStopped) return;
+        writePending = () => write(directory);
+        if (hasUnsavedVoter(directory)) writePending();
+        else timer ??= setTimeout(writePending, writeDelayMs);
       });
       return [...new Set(Object.values(last).flat().map(withoutPeer))];
     },
     stop: async () => {
-      if (timer !== null) clearTimeout(timer);
+      isStopped = true;
+      writePending?.();
       await writing;
     },
   };

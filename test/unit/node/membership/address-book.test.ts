@@ -1,7 +1,7 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createAddressBook } from '../../../../src/node/membership/address-book.ts';
 import { createDirectory } from '../../../../src/node/replica/peer-directory.ts';
 import { type Certificate, rankOf, rightsOf } from '../../../../src/wire/member.ts';
@@ -45,4 +45,38 @@ test('the next start knows where everybody was, this node too, however often it 
     vi.useRealTimers();
     await rm(dir, { recursive: true });
   }
+});
+
+/** A started book whose delay never ends. `b` votes, and `c` does not. */
+async function withoutDelay() {
+  const dir = await mkdtemp(join(tmpdir(), 'bellwether-book-'));
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  const directory = createDirectory('a', () => certificate('a'));
+  const book = createAddressBook({ dir, own: () => [], onFailure: expect.unreachable });
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    await book.stop();
+    await rm(dir, { recursive: true });
+  });
+  await book.start(directory);
+  const members = ['a', 'b', 'c'].map(certificate);
+  directory.setConfiguration({ members, voters: ['a', 'b'], outgoing: null });
+  const saved = () => readFile(join(dir, 'addresses.json'), 'utf8').catch(() => '');
+  return { directory, book, saved };
+}
+
+test("a voter's first address is saved without the delay", async () => {
+  const { directory, saved } = await withoutDelay();
+  directory.hint('b', ['/ip4/10.0.0.2/tcp/1/p2p/b']);
+  expect(vi.getTimerCount()).toBe(0);
+  vi.useRealTimers();
+  await expect.poll(saved, { timeout: 30_000 }).toContain('10.0.0.2');
+});
+
+test('a stop saves the addresses that still wait for the delay', async () => {
+  const { directory, book, saved } = await withoutDelay();
+  directory.hint('c', ['/ip4/10.0.0.3/tcp/1/p2p/c']);
+  expect(await saved()).not.toContain('10.0.0.3');
+  await book.stop();
+  expect(await saved()).toContain('10.0.0.3');
 });
