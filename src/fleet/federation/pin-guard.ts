@@ -221,9 +221,12 @@ export function createPinGuard(deps: PinGuardDeps) {
     if (peer !== null) await withSources(answering('ipfs'), peer, work);
   }
 
-  function note(cid: string): Promise<void> {
+  async function note(cid: string): Promise<void> {
     changedAtMs = deps.nowMs();
-    return whileRunning((all, from) => all.beforeChange(from, cid));
+    const node = deps.node();
+    if (answering('ipfs') !== null) await whileRunning((all, from) => all.beforeChange(from, cid));
+    else if (node !== null && ownPeer() !== null)
+      await pins?.beforeChangeWithoutKubo({ catalog: catalogOf(node, deps) }, cid);
   }
 
   function isQuiet(): boolean {

@@ -88,7 +88,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
    * The peer may pin the CID, be killed and forget it before the next comparison. So the note comes
    * first. It only prevents a leftover, and the leader does not wait for the disk.
    */
-  async function expectPin(from: PinSources, cid: string): Promise<void> {
+  async function expectPin(from: Pick<PinSources, 'catalog'>, cid: string): Promise<void> {
     announced.set(cid, nowMs());
     if (file.users.has(cid) || !(await from.catalog.isForThisPeer(cid))) return;
     expected.add(cid);
@@ -260,6 +260,8 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
       await from.kubo.shield(cid);
       await file.save();
     },
+    /** The same while kubo does not answer. The peer pins the CID as soon as kubo is back. */
+    beforeChangeWithoutKubo: expectPin,
     /** Whether a comparison has nothing to do, as far as a few lookups show. */
     seemsSettled: async (from: PinSources): Promise<boolean> => {
       if (restored.size + expected.size > 0 || nowMs() - startedMs < catchUpMs) return false;

@@ -261,6 +261,19 @@ test.each([
   },
 );
 
+test("a pin that was announced while kubo was away is the peer's after a power cut", async () => {
+  const { kubo, now, from, agent, cluster } = open();
+  now.live = true;
+  await agent().beforeChangeWithoutKubo(from, 'x');
+  await expect.poll(() => openUserPinFile(folder).cluster.has('x')).toBe(true);
+  cluster('pinned');
+  const restarted = agent();
+  await restarted.beforeStart(from, true);
+  Object.assign(now, { state: 'unpinned', live: false, removals: 1 });
+  await restarted.reconcile(from);
+  expect(kubo.has('x')).toBe(false);
+});
+
 test("a pin that appears while the announced one does not come is a user's", async () => {
   const { kubo, now, from, agent, cluster } = open();
   const pins = agent();
