@@ -43,6 +43,7 @@ import { createLeaderMirror } from './federation/leader-mirror.ts';
 import { createLeftPlaceholders } from './federation/left-placeholders.ts';
 import { createMirror } from './federation/mirror.ts';
 import { isPausedAt } from './federation/mirror-changes.ts';
+import { createOrphanedEntries } from './federation/orphaned-entries.ts';
 import { createPeerRetries } from './federation/peer-retries.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
@@ -242,6 +243,15 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     daemons: () => daemons,
     isPaused: () => isPausedAt(present(node(), 'the node'), clock.wallMs()),
   });
+  const orphans = createOrphanedEntries({
+    ...common,
+    nowMs,
+    wallMs: () => clock.wallMs(),
+    daemons: () => daemons,
+    record: () => (handOver.isRetired() ? null : federation.record()),
+    isShared: engine === 'ipfs-cluster',
+    announceChange: guard.announceChange,
+  });
 
   const followers = createFollowerCopies({
     ...common,
@@ -270,6 +280,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       mirror.start();
       leaderMirror.start();
       placeholders.start();
+      orphans.start();
       followers.start();
       evidence.start();
       handOver.start();
@@ -285,6 +296,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
         mirror.stop(),
         leaderMirror.stop(),
         placeholders.stop(),
+        orphans.stop(),
         guard.stop(),
         retries.stop(),
         peering.stop(),
