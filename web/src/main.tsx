@@ -1,6 +1,6 @@
 /** The frame of the dashboard: navigation, theme, and the notices that concern every page. */
 import { type FunctionComponent, render, type VNode } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { StatusPage } from '../../src/status/status-document.ts';
 import { keepToken, Overlays, tell, tokenFields } from './actions.tsx';
 import { send, storedToken, storeToken } from './api.ts';
@@ -131,8 +131,9 @@ function App(): VNode {
       .filter(Boolean)
       .join(' · ');
   });
-  // After a change of page, the keyboard and a screen reader continue at its top.
-  useEffect(() => {
+  // After a change of page, the keyboard and a screen reader continue at its top. A later effect
+  // would take the focus from a field in which the user has begun to type.
+  useLayoutEffect(() => {
     if (status !== null) heading.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
   }, [place]);
