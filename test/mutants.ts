@@ -64,6 +64,12 @@ export const targets: readonly Target[] = [
     },
   },
   {
+    file: 'src/fleet/federation/orphaned-entries.ts',
+    // The schedule only saves listings.
+    except: /restUntilMs|rounds\.|aborter|onFailure|there\.close/,
+    tests: ['test/unit/fleet/federation/orphaned-entries.test.ts'],
+  },
+  {
     file: 'src/fleet/federation/copy-proofs.ts',
     tests: ['test/unit/fleet/federation/copy-proofs.test.ts'],
     reasons: {

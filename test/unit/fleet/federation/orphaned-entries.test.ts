@@ -1,6 +1,9 @@
 /** A member removes the entries of removed pins that only its own service has. */
 import { expect, onTestFinished, test } from 'vitest';
-import { createOrphanedEntries } from '../../../../src/fleet/federation/orphaned-entries.ts';
+import {
+  createOrphanedEntries,
+  isEnded,
+} from '../../../../src/fleet/federation/orphaned-entries.ts';
 import { serve } from '../../../http-server.ts';
 import { createService } from './crdt-services.ts';
 import { cidOf } from './shared-fleet.ts';
@@ -13,21 +16,30 @@ const row = { entries: [], digests: {}, writtenAtMs: 50_000, isOwn: false };
 async function open(isShared = true) {
   const world = {
     nowMs: 50_000,
+    kind: 'ipfs_cluster_service',
     mode: 'managed',
+    state: 'running',
+    held: null as string | null,
+    row: row as object | null,
     pid: 1,
     leads: false,
     isPaused: false,
     removedAtMs: removedAtMs as number | null,
     listings: 0,
     announced: [] as string[],
+    events: [] as string[],
+    /** What happens in the service after it was listed. */
+    onAnnounce: () => {},
     /** What a linearizable read brings. */
     onRead: () => {},
   };
   const service = createService('own', ['own'], () => world.nowMs);
   const server = await serve(({ method = 'GET', url = '' }, response) => {
     const [path = ''] = url.split('?');
-    if (path !== '/allocations')
-      return response.end(JSON.stringify(service.answer({ method, path })));
+    if (path !== '/allocations') {
+      const answer = service.answer({ method, path });
+      return response.writeHead(answer === null ? 404 : 200).end(JSON.stringify(answer));
+    }
     world.listings += 1;
     const lines = service.list().map((entry) => `${JSON.stringify(entry)}\n`);
     return response.end(lines.join(''));
@@ -39,7 +51,7 @@ async function open(isShared = true) {
     'clusterPins.get': ({ cids }) =>
       cids.map((each) => ({
         cid: each,
-        row,
+        row: world.row,
         removedAtMs: each === cid ? world.removedAtMs : null,
       })),
   } satisfies Record<string, (args: { above: number; cids: string[] }) => unknown>;
@@ -51,17 +63,20 @@ async function open(isShared = true) {
   };
   const daemon = {
     endpoint: () => ({ url: server.url, authorization: null, tls: null }),
-    view: () => ({ mode: world.mode, state: 'running', held: null, pid: world.pid }),
+    view: () => ({ mode: world.mode, state: world.state, held: world.held, pid: world.pid }),
   };
   const { round } = createOrphanedEntries({
     node: () => node as never,
     daemons: () => ({ one: () => daemon as never }),
-    record: () => ({ peers: [{ node: 'a', kind: 'ipfs_cluster_service' }] }) as never,
+    record: () => ({ peers: [{ node: 'a', kind: world.kind }] }) as never,
     isShared,
-    announceChange: async (each) => void world.announced.push(each),
+    announceChange: async (each) => {
+      world.announced.push(each);
+      world.onAnnounce();
+    },
     nowMs: () => world.nowMs,
     wallMs: () => world.nowMs,
-    event: () => undefined,
+    event: (type) => void world.events.push(type),
     onFailure: (text) => expect.unreachable(text),
   });
   async function listedAt(nowMs: number): Promise<string[]> {
@@ -78,7 +93,7 @@ test('the entry of a removed pin goes once the leader has had its time, and othe
   service.pin(cidOf(1), marked);
   expect(await listedAt(114_999)).toEqual([cid, cidOf(1)]);
   expect(await listedAt(115_000)).toEqual([cidOf(1)]);
-  expect(world.announced).toEqual([cid]);
+  expect([world.announced, world.events]).toEqual([[cid], ['cluster-unpin']]);
 });
 
 test.each([
@@ -92,15 +107,48 @@ test.each([
   expect(await listedAt(200_000)).toEqual(how.left);
 });
 
-test.each([{ mode: 'external' }, { isPaused: true }, { leads: true }])(
-  'nothing is listed or removed with %o',
-  async (how) => {
-    const { world, service, listedAt } = await open();
-    service.pin(cid, marked);
-    Object.assign(world, how);
-    expect([await listedAt(200_000), world.listings]).toEqual([[cid], 0]);
-  },
-);
+test("a user's entry stays if the removed pin was never shared", async () => {
+  const { world, service, listedAt } = await open();
+  world.row = null;
+  service.pin(cid);
+  expect(await listedAt(200_000)).toEqual([cid]);
+});
+
+test('an entry that a user writes after the listing stays', async () => {
+  const { world, service, listedAt } = await open();
+  service.pin(cid);
+  world.onAnnounce = () => void service.pin(cid);
+  expect(await listedAt(200_000)).toEqual([cid]);
+});
+
+test('an entry that goes by itself after the listing is not unpinned again', async () => {
+  const { world, service, listedAt } = await open();
+  service.pin(cid, marked);
+  world.onAnnounce = () => void service.unpin(cid);
+  expect([await listedAt(200_000), world.events]).toEqual([[], []]);
+});
+
+test('neither a shard nor the entry of a living pin has ended', () => {
+  const entry = createService('own', ['own'], () => 0).pin(cid, marked);
+  const known = { row, removedAtMs } as never;
+  expect(isEnded(entry, known, true)).toBe(true);
+  expect(isEnded({ ...entry, type: 'shard-pin' }, known, true)).toBe(false);
+  expect(isEnded(entry, { row, removedAtMs: null } as never, true)).toBe(false);
+});
+
+test.each([
+  { mode: 'external' },
+  { kind: 'ipfs_cluster_follow' },
+  { state: 'starting' },
+  { held: 'an operator has stopped it' },
+  { isPaused: true },
+  { leads: true },
+])('nothing is listed or removed with %o', async (how) => {
+  const { world, service, listedAt } = await open();
+  service.pin(cid, marked);
+  Object.assign(world, how);
+  expect([await listedAt(200_000), world.listings]).toEqual([[cid], 0]);
+});
 
 test.each([
   ['the pin was made again', { removedAtMs: null }],
