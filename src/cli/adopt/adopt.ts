@@ -127,8 +127,9 @@ function planText(plan: Plan): string {
   const counts = rows.filter(([count], i) => count > 0 || i === 0);
   const alone = plan.peers.filter(({ node }) => node === null).length;
   const warning =
-    `${plural(alone, 'peer')} without a node: such copies are made anew on other nodes. To keep ` +
-    'them in place, first start an agent with the engine kubo on each machine.\n';
+    `${plural(alone, 'peer')} without a node that holds copies: those are made anew on other ` +
+    'nodes. To keep them in place, first start a master or a worker with the engine kubo on each ' +
+    "machine. A leecher's follower needs nothing.\n";
   return (
     `${peersText(plan.peers)}\n${alone === 0 ? '' : wrapped(warning)}` +
     unseenText(plan.unseen) +
