@@ -72,9 +72,8 @@ test('a support bundle has the status and the settings, and not the token', asyn
   expect(JSON.parse(await read('status.json')).node.name).toBe('master-1');
   expect(JSON.parse(await read('settings.json')).settings.length).toBeGreaterThan(20);
   const { loops } = JSON.parse(await read('loops.json'));
-  expect(loops).toContainEqual(
-    expect.objectContaining({ name: 'release-old-versions', runs: expect.any(Number) }),
-  );
+  for (const name of ['release-old-versions', 'reconcile-local-copies'])
+    expect(loops).toContainEqual(expect.objectContaining({ name, runs: expect.any(Number) }));
   expect(await read()).not.toContain(cluster.token('master-1'));
 });
 

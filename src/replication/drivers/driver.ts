@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { createAlarm } from '../../system/alarm.ts';
+import { type LoopEntry, registerLoop } from '../../system/loop-registry.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type {
   ArgsOf,
@@ -16,6 +17,7 @@ import type {
   Outcome,
   Output,
   ResultOf,
+  RoundResult,
 } from '../machine/api.ts';
 
 export type Handlers<Calls> = {
@@ -44,6 +46,7 @@ export function startDriver<Calls, Services, Event>(
   { clock, handlers, onNotice }: DriverDeps<Calls>,
 ): Driver<Services, Event> {
   const inputs: Input<Services, Event>[] = [];
+  const loops = new Map<string, LoopEntry>();
   const requests = new Map<number, (outcome: Outcome<unknown>) => void>();
   let lastRef = 0;
   const alarm = createAlarm(tick);
@@ -59,8 +62,16 @@ export function startDriver<Calls, Services, Event>(
     feed({ type: 'answer', ref, outcome });
   }
 
+  function recordRound({ name, tookMs, error }: RoundResult): void {
+    const loop = loops.get(name) ?? registerLoop(name);
+    loops.set(name, loop);
+    if (error === null) loop.succeeded(tookMs);
+    else loop.failed(tookMs, error);
+  }
+
   function carryOut(output: Output<Calls>): void {
     if (output.type === 'call') void call(output.call);
+    else if (output.type === 'round') recordRound(output.result);
     else if (output.type !== 'reply') onNotice(output);
     else {
       requests.get(output.ref)?.(output.outcome);
@@ -94,6 +105,7 @@ export function startDriver<Calls, Services, Event>(
   function stop(error: AgentError): void {
     stopped ??= error;
     alarm.clear();
+    for (const loop of loops.values()) loop.remove();
     for (const settle of requests.values()) settle({ ok: false, error });
     requests.clear();
   }

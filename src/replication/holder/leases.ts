@@ -105,6 +105,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   const { runtime, query, self, limits } = context;
   const leases = new Map<CidText, Lease>();
   const rounds = createRounds(runtime, {
+    name: 'judge-leases',
     periodMs,
     run: round,
     failureText: 'the leases were not judged',

@@ -87,6 +87,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   const { exceptions, added, drops, leases } = deps;
   const changes = createChangeCursor(context.appliedIndex);
   const rounds = createRounds(runtime, {
+    name: 'reconcile-local-copies',
     periodMs,
     run: reconcile,
     failureText: 'the local copies were not reconciled',

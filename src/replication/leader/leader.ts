@@ -89,6 +89,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     onMoved: onCopies,
   });
   const rounds = createRounds(runtime, {
+    name: 'plan-copies',
     periodMs,
     run: plan,
     failureText: 'a round of the plan failed',

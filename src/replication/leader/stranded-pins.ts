@@ -36,6 +36,7 @@ export interface StrandedPins {
 export function createStrandedPins(context: LeaderContext, proofs: NameProofs): StrandedPins {
   const { runtime, query } = context;
   const rounds = createRounds(runtime, {
+    name: 'pin-stranded-states',
     periodMs,
     run: round,
     failureText: 'the stranded states of names were not judged',

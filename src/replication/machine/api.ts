@@ -41,9 +41,17 @@ export type Notice =
   | { readonly type: 'count'; readonly counter: Counter }
   | { readonly type: 'failure'; readonly text: string; readonly error: AgentError };
 
+/** How a round of background work has ended (rounds.ts). */
+export interface RoundResult {
+  readonly name: string;
+  readonly tookMs: Ms;
+  readonly error: AgentError | null;
+}
+
 export type Output<Calls> =
   | { readonly type: 'call'; readonly call: Invocation<Calls> }
   | { readonly type: 'reply'; readonly ref: number; readonly outcome: Outcome<unknown> }
+  | { readonly type: 'round'; readonly result: RoundResult }
   | Notice;
 
 export interface Machine<Calls, Services, Event> {

@@ -27,6 +27,8 @@ export interface Rounds {
 }
 
 export interface RoundsOptions {
+  /** The name in the agent's registry of loops. */
+  readonly name: string;
   readonly periodMs: Ms;
   /** Returns how long it worked, without the time it spent waiting. */
   readonly run: () => Procedure<Ms>;
@@ -52,6 +54,8 @@ export function createRounds(scheduler: Scheduler, options: RoundsOptions): Roun
       const begunMs = scheduler.nowMs();
       const outcome = yield* attempt(options.run());
       if (!outcome.ok) scheduler.failure(options.failureText, outcome.error);
+      const error = outcome.ok ? null : outcome.error;
+      scheduler.roundEnded({ name: options.name, tookMs: scheduler.nowMs() - begunMs, error });
       const workedMs = outcome.ok ? outcome.value : 0;
       const idleMs = Math.max(Math.min(workedMs * idlePerWork, idleMsMax), workedMs);
       const earliestMs = begunMs + Math.max(apartMs, workedMs + idleMs);

@@ -21,6 +21,7 @@ import type {
   Outcome,
   Output,
   ResultOf,
+  RoundResult,
 } from './api.ts';
 
 /** A gap of this length between wall time and the monotonic clock shows a suspended machine. */
@@ -55,6 +56,7 @@ export interface Scheduler {
   readonly event: EmitEvent;
   count(counter: Counter): void;
   failure(text: string, error: AgentError): void;
+  roundEnded(result: RoundResult): void;
 }
 
 export interface Runtime<Calls> extends Scheduler {
@@ -193,6 +195,9 @@ export function createRuntime<Calls extends Operations<Calls>>() {
     },
     failure: (text, error) => {
       outputs.push({ type: 'failure', text, error });
+    },
+    roundEnded: (result) => {
+      outputs.push({ type: 'round', result });
     },
   };
 

@@ -1,18 +1,22 @@
 /** The agent's driver carries out a machine's calls, and ends its open requests when it stops. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { startDriver } from '../../../../src/replication/drivers/driver.ts';
+import { createRounds } from '../../../../src/replication/machine/rounds.ts';
 import { createRuntime } from '../../../../src/replication/machine/runtime.ts';
+import { loopRecords } from '../../../../src/system/loop-registry.ts';
 
 interface Doubling {
   double(value: number): number;
 }
 
-/** A machine that sleeps a moment and passes each request on as a call. */
+/** A machine that sleeps a moment and passes each request on as a call. Its rounds call too. */
 function start(double: (value: number) => Promise<number>) {
   const { runtime, machineOf } = createRuntime<Doubling>();
+  const run = () => runtime.call('double', 0);
+  const rounds = createRounds(runtime, { name: 'double', periodMs: 60_000, run, failureText: '' });
   const machine = machineOf<Doubling, never>({
-    start: () => undefined,
+    start: rounds.start,
     onEvent: () => undefined,
     onSuspended: () => undefined,
     services: {
@@ -23,7 +27,9 @@ function start(double: (value: number) => Promise<number>) {
     },
   });
   const clock = { now: () => ({ monoMs: performance.now(), skippedMs: 0 }), wallMs: Date.now };
-  return startDriver(machine, { clock, handlers: { double }, onNotice: () => undefined });
+  const driver = startDriver(machine, { clock, handlers: { double }, onNotice: () => undefined });
+  onTestFinished(() => driver.stop(new AgentError('stopped', 'the test has ended')));
+  return driver;
 }
 
 test('each request gets the answer to its own call', async () => {
@@ -44,4 +50,13 @@ test('a stop fails the open requests and all later ones', async () => {
   driver.stop(new AgentError('not-leader', 'the term has ended'));
   for (const request of [open, driver.request('double', 0)])
     await expect(request).rejects.toMatchObject({ code: 'not-leader' });
+});
+
+test("a machine's rounds are in the registry of loops until it stops", async () => {
+  const driver = start(() => Promise.reject(new AgentError('damaged', 'a bad page')));
+  await expect
+    .poll(loopRecords)
+    .toMatchObject([{ name: 'double', runs: 1, failures: 1, lastError: { detail: 'a bad page' } }]);
+  driver.stop(new AgentError('not-leader', 'the term has ended'));
+  expect(loopRecords()).toEqual([]);
 });
