@@ -27,7 +27,13 @@ import { fleetOf, holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { forgetNamePin } from '../pins/name-pins.ts';
 import { placementOf } from '../pins/placement.ts';
-import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../pins/references.ts';
+import {
+  cidOfVersion,
+  isDerived,
+  markDerived,
+  pinTargetOf,
+  resolveTarget,
+} from '../pins/references.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
 import { withTurns } from '../pins/turns.ts';
 import type { PlanAdd } from '../replication/add.ts';
@@ -47,7 +53,7 @@ import {
 } from './edit/rules.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
-import { cidOfVersion, listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
+import { listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
 
 export interface NameChange {
   readonly name: string;

@@ -13,7 +13,7 @@ import { parseCid } from '../content/formats/cid-text.ts';
 import { createPace } from '../content/formats/pace.ts';
 import type { Difference, Tree } from '../content/formats/tree-diff.ts';
 import { localRead } from '../pins/api.ts';
-import { blockLoader } from '../pins/references.ts';
+import { blockLoader, cidOfVersion } from '../pins/references.ts';
 import { isSameRule } from '../wire/pin-rule.ts';
 import type { NameDeps } from './api.ts';
 import type { PathState } from './path-history.ts';
@@ -57,17 +57,27 @@ export interface DiffRange {
   readonly limit: number;
 }
 
-/** The first `limit` differences between two versions, whose blocks may be on other nodes. */
+/** The last version before `to` that has other content. */
+function versionBefore({ name, versions }: NameRecord, to: LogIndex): LogIndex {
+  const at = versions.findIndex(({ version }) => version === to);
+  if (at >= 0) return versionOf({ name, versions: versions.slice(at) }).version;
+  throw new AgentError('bad-request', `${to} is a stranded state: name a version to compare with`);
+}
+
+/**
+ * The first `limit` differences between two versions or stranded states, whose blocks may be on
+ * other nodes.
+ */
 export async function diffOf(
   deps: NameDeps,
   record: NameRecord,
   range: DiffRange,
   signal: AbortSignal,
 ): Promise<{ from: LogIndex; to: LogIndex; changes: Difference[]; truncated: boolean }> {
-  const { name, versions } = record;
-  const to = versionOf(record, range.to ?? versions[0].version);
-  const upTo = { name, versions: versions.slice(versions.indexOf(to)) };
-  const from = versionOf(range.from === undefined ? upTo : record, range.from);
+  const to = range.to ?? record.versions[0].version;
+  const toCid = await cidOfVersion(deps, record, to);
+  const from = range.from ?? versionBefore(record, to);
+  const fromCid = await cidOfVersion(deps, record, from);
   const { differences } = await import('../content/formats/tree-diff.ts');
   const pace = createPace(signal);
   function treeOf(text: CidText): Tree {
@@ -75,8 +85,8 @@ export async function diffOf(
     const load = blockLoader(deps, root);
     return { root, load: (cid) => pace().then(() => load(cid)) };
   }
-  const diff = { from: from.version, to: to.version, changes: [] as Difference[] };
-  for await (const change of differences(treeOf(from.cid), treeOf(to.cid))) {
+  const diff = { from, to, changes: [] as Difference[] };
+  for await (const change of differences(treeOf(fromCid), treeOf(toCid))) {
     if (diff.changes.length === range.limit) return { ...diff, truncated: true };
     diff.changes.push(change);
   }

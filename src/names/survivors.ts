@@ -5,7 +5,6 @@
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { branchesOf } from '../catalog/name-lineage.ts';
-import { versionOf } from '../catalog/name-versions.ts';
 import { type NameRecord, shownVersions } from '../catalog/names.ts';
 import type { StrandedState } from '../catalog/stranded-states.ts';
 import { localRead } from '../pins/api.ts';
@@ -79,17 +78,6 @@ export async function strandedOf(
   return all.flatMap(({ state, holds, origin }) =>
     origin === 'own' && holds.pin !== null && !shown.has(state.cid) ? state : [],
   );
-}
-
-/** The CID of a version or a stranded state; by default that of the previous version. */
-export async function cidOfVersion(
-  deps: Pick<NameDeps, 'query'>,
-  record: NameRecord,
-  version: LogIndex | undefined,
-): Promise<CidText> {
-  const { value: all } = await deps.query('names.stranded', { name: record.name }, localRead);
-  const found = all.find(({ state, origin }) => state.version === version && origin === 'own');
-  return found?.holds.pin?.cid ?? versionOf(record, version).cid;
 }
 
 /** The index of the last state with this CID, if the status names it. */

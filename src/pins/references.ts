@@ -1,6 +1,6 @@
 /** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
 import { noName, versionOf } from '../catalog/name-versions.ts';
@@ -32,9 +32,26 @@ export async function existingName(
   return value;
 }
 
+/** The CID of a version or a stranded state; by default that of the previous version. */
+export async function cidOfVersion(
+  deps: Pick<Deps, 'query'>,
+  record: NameRecord,
+  version: LogIndex | undefined,
+): Promise<CidText> {
+  const { value: all } = await deps.query('names.stranded', { name: record.name }, localRead);
+  const found = all.find(({ state, origin }) => state.version === version && origin === 'own');
+  return found?.holds.pin?.cid ?? versionOf(record, version).cid;
+}
+
 /** Throws `not-found` if the name does not keep the version. */
-const placeIn = (record: NameRecord, { version, path }: VersionReference): string =>
-  (version === undefined ? record.versions[0] : versionOf(record, version)).cid + path;
+async function placeIn(
+  deps: Pick<Deps, 'query'>,
+  record: NameRecord,
+  { version, path }: VersionReference,
+): Promise<string> {
+  if (version === undefined) return record.versions[0].cid + path;
+  return (await cidOfVersion(deps, record, version)) + path;
+}
 
 /** Replaces `@NAME[:VERSION]` with its CID, and keeps the path. Other text passes unchanged. */
 export async function resolveName(
@@ -44,7 +61,7 @@ export async function resolveName(
 ): Promise<string> {
   const reference = versionReferenceOf(text);
   if (reference === null) return text;
-  return placeIn(await existingName(deps, reference.name, how), reference);
+  return placeIn(deps, await existingName(deps, reference.name, how), reference);
 }
 
 /** Like `resolveName`, but with the version that search has, which may be behind a run of edits. */
@@ -188,5 +205,5 @@ export async function resolveGraphNode(deps: Deps, node: string, how: Reading): 
   const reference = asVersionReference(node);
   if (reference === null) return node;
   const { value: record } = await deps.query('names.get', { name: reference.name }, how);
-  return record === null ? node : placeIn(record, reference);
+  return record === null ? node : placeIn(deps, record, reference);
 }

@@ -116,6 +116,13 @@ test('the surviving state outlasts a rollback to an earlier version, and can be 
   await expectIntact('chosen');
   const version = await strandedVersionOf('chosen');
   await untilStatusHas(`has ${lastOf('chosen')}, which is all that is left`);
+  expect((await command(cluster, master, 'cat', `@chosen:${version}/object`)).out).toBe(
+    objectOf('chosen'),
+  );
+  const diff = `GET /v1/names/chosen/diff?to=${version}`;
+  expect((await ask(master, diff)).text).toContain('is a stranded state');
+  const { changes } = (await ask(master, `${diff}&from=${earlier.version}`)).json;
+  expect(changes).toContainEqual(expect.objectContaining({ path: '/object' }));
   await must(master, 'name', 'rollback', 'chosen', '--to', `${version}`);
   expect((await s3('GET /chosen/object')).text).toBe(objectOf('chosen'));
 });
