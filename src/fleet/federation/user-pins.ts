@@ -105,6 +105,18 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     return ageMs === null ? left.isInherited(cid) : ageMs > nowMs() - startedMs;
   }
 
+  /** Whether kubo's pin is noted as the peer's, and the peer's output shows no unpin since. */
+  async function isPeersByOutput(from: PinSources, cid: string): Promise<boolean> {
+    return file.cluster.has(cid) && (await from.lastChangeOf(cid))?.isUnpin === false;
+  }
+
+  /** The peer's output does not show this unpin, so the note must go with it. */
+  async function unpinForPeer(from: PinSources, cid: string): Promise<void> {
+    await from.kubo.remove(cid);
+    file.set(cid, null);
+    onUnpinned(cid);
+  }
+
   const removeLeftPins = (from: PinSources): Promise<void> =>
     left.removeAll({
       ...from.catalog,
@@ -113,10 +125,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
         const pin = await from.kubo.find(cid);
         return pin !== null && !isMarked(pin) && file.cluster.has(cid);
       },
-      unpin: async (cid) => {
-        await from.kubo.remove(cid);
-        onUnpinned(cid);
-      },
+      unpin: (cid) => unpinForPeer(from, cid),
     });
 
   /** ipfs-cluster retries only what is in its pinset, so it never repeats a failed unpin. */
@@ -124,8 +133,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     for (const cid of await from.failedUnpins()) {
       const pin = file.cluster.has(cid) ? await from.kubo.find(cid) : null;
       if (pin === null || isMarked(pin) || (await from.stateOf(cid)) !== 'unpin_error') continue;
-      await from.kubo.remove(cid);
-      onUnpinned(cid);
+      await unpinForPeer(from, cid);
     }
   }
 
@@ -168,6 +176,7 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     const pin = await from.kubo.find(cid);
     if (pin === null) return;
     if (!isMarked(pin) && before === 'unpinned' && (await isForgotten(from, cid))) return;
+    if (!isMarked(pin) && isIdle(before) && (await isPeersByOutput(from, cid))) return;
     if (isMarked(pin) || (isIdle(before) && isIdle(await from.stateOf(cid)))) {
       const isPast = before === 'unpinned' && !isChanging;
       const tombstone = isPast ? await from.catalog.tombstone(cid) : null;

@@ -350,6 +350,37 @@ test("a user's pin that follows the peer's removal survives a repeat of that", a
   expect(kubo.has('x')).toBe(true);
 });
 
+test.each([
+  ['remote', false, false],
+  ['unpinned', false, false],
+  ['remote', true, true],
+  ['unpinned', true, true],
+])(
+  'a forgotten pin that is made again and is %s; the last logged change is an unpin: %s; it stays: %s',
+  async (state, isUnpin, isKept) => {
+    const { kubo, now, logged, from, pins, cluster } = await afterForgetting();
+    logged.push({ isUnpin, line: 'the last change' });
+    Object.assign(now, { state, pinnedMs: now.ms + 1000, ms: now.ms + 2000 });
+    await pins.beforeChange(from, 'x');
+    cluster('unpinned');
+    await pins.reconcile(from);
+    expect(kubo.has('x')).toBe(isKept);
+  },
+);
+
+test("a user's pin that follows the agent's removal of a forgotten one survives", async () => {
+  const { kubo, logged, from, pins, remove, cluster } = await afterForgetting();
+  logged.push({ isUnpin: false, line: 'before the kill' });
+  remove(1000);
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(false);
+  kubo.set('x', plain);
+  await pins.beforeChange(from, 'x');
+  cluster('remote');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(true);
+});
+
 type Forgetting = Awaited<ReturnType<typeof afterForgetting>>;
 
 test.each<[string, (forgetting: Forgetting) => unknown]>([
