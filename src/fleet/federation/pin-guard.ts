@@ -159,6 +159,13 @@ export function createPinGuard(deps: PinGuardDeps) {
 
   const ownEntry = () => deps.record()?.peers.find(({ node }) => node === deps.node()?.self);
 
+  /** Whether a peer that does not answer may go on without `beforeStart`. */
+  function isPeerSilent(): boolean {
+    const kind = ownEntry()?.kind;
+    const view = kind && deps.daemons().one(kind).view();
+    return view !== undefined && (view.mode === 'external' || view.pid !== null);
+  }
+
   function hasFailedWork(): boolean {
     const kind = ownEntry()?.kind;
     const problems = kind && deps.daemons().one(kind).view().finding?.problems;
@@ -224,9 +231,14 @@ export function createPinGuard(deps: PinGuardDeps) {
   async function note(cid: string): Promise<void> {
     changedAtMs = deps.nowMs();
     const node = deps.node();
-    if (answering('ipfs') !== null) await whileRunning((all, from) => all.beforeChange(from, cid));
-    else if (node !== null && ownPeer() !== null)
+    const kubo = answering('ipfs');
+    if (node === null) return;
+    if (ownPeer() === null) {
+      if (isPeerSilent())
+        await withSources(kubo, null, (all, from) => all.beforeChangeWithoutPeer(from, cid));
+    } else if (kubo === null)
       await pins?.beforeChangeWithoutKubo({ catalog: catalogOf(node, deps) }, cid);
+    else await whileRunning((all, from) => all.beforeChange(from, cid));
   }
 
   function isQuiet(): boolean {

@@ -147,6 +147,14 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     if (note?.settled) file.set(cid, { ...note, settled: null });
   }
 
+  /** If the pin is a user's, it will be restored after the change that is about to come. */
+  async function protect(from: PinSources, cid: string): Promise<void> {
+    if (!file.users.has(cid)) return;
+    unsettle(cid);
+    await from.kubo.shield(cid);
+    await file.save();
+  }
+
   async function notePastUnpin(from: PinSources, cid: string): Promise<void> {
     const change = await from.lastChangeOf(cid);
     if (change?.isUnpin) pastUnpins.set(cid, change.line);
@@ -264,10 +272,15 @@ export function createUserPins({ file, nowMs, onRestored, onUnpinned, onFailure 
     beforeChange: async (from: PinSources, cid: string): Promise<void> => {
       if ((await from.kubo.find(cid)) !== null) await classify(from, cid, true);
       else await expectPin(from, cid);
-      if (!file.users.has(cid)) return;
-      unsettle(cid);
-      await from.kubo.shield(cid);
-      await file.save();
+      await protect(from, cid);
+    },
+    /** The same while the peer does not answer. It carries the change out as soon as it can. */
+    beforeChangeWithoutPeer: async (from: PinSources, cid: string): Promise<void> => {
+      const pin = await from.kubo.find(cid);
+      if (pin === null) return;
+      const isPeers = file.cluster.has(cid) || (await from.lastChangeOf(cid))?.isUnpin === false;
+      if (isMarked(pin) || !isPeers) file.set(cid, { ...pin, settled: null });
+      await protect(from, cid);
     },
     /** The same while kubo does not answer. The peer pins the CID as soon as kubo is back. */
     beforeChangeWithoutKubo: expectPin,

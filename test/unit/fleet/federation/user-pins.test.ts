@@ -287,6 +287,23 @@ test("a pin that appears while the announced one does not come is a user's", asy
   expect(kubo.has('x')).toBe(true);
 });
 
+test.each([
+  ["a user's pin stays", [], true],
+  ["the peer's own pin goes", [{ isUnpin: false, line: 'just before' }], false],
+])('after a change that was announced while the peer was silent, %s', async (_, lines, stays) => {
+  const { kubo, logged, from, agent, cluster } = open();
+  const pins = agent();
+  await pins.reconcile(from);
+  kubo.set('x', plain);
+  logged.push(...lines);
+  await pins.beforeChangeWithoutPeer(from, 'x');
+  cluster('pinned');
+  await pins.reconcile(from);
+  cluster('unpinned');
+  await pins.reconcile(from);
+  expect(kubo.has('x')).toBe(stays);
+});
+
 test("a user's pin that has gone is found between two listings", async () => {
   const { kubo, now, from, agent } = open();
   const pins = agent();
