@@ -47,6 +47,8 @@ export interface Launch {
   readonly args: readonly string[];
   /** Added to the agent's own environment. */
   readonly env: Readonly<Record<string, string>>;
+  /** Each write of its output goes to the disk at once, so that a power cut loses none. */
+  readonly syncsOutput?: boolean;
 }
 
 /**

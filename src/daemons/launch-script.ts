@@ -13,10 +13,13 @@ export const statFile = 'process.stat';
 /** The FIFO that the daemon and its children write to, unless they redirect their output. */
 export const outputPipe = 'output.fifo';
 
-/** Arguments: folder, limits (KiB of memory or 0, files or 0, processors or -), the command. */
+/**
+ * Arguments: folder, `sync` or -, limits (KiB of memory or 0, files or 0, processors or -), the
+ * command. Output is synced only where `dd` can do that.
+ */
 export const launchScript = `
-dir=$1 data=$2 files=$3 processors=$4
-shift 4
+dir=$1 sync=$2 data=$3 files=$4 processors=$5
+shift 5
 umask 077
 if read -r stat 2>/dev/null < /proc/$$/stat; then :; else stat=$$; fi
 note=$dir/${statFile}
@@ -32,11 +35,15 @@ mkfifo "$fifo" || exit 125
   exec 2>/dev/null
   export LC_ALL=C
   size() { wc -c < "$log" || echo 0; }
+  copy() { dd bs=${batchBlockBytes} count=${batchBlocks} "$@"; }
+  synced() { copy of="$log" oflag=append,dsync conv=notrunc; }
+  append() { if [ "$sync" = sync ]; then synced; else copy >> "$log"; fi; }
   true >> "$log"
+  [ "$sync" = - ] || synced < /dev/null || sync=-
   while :; do
-    said=$(dd bs=${batchBlockBytes} count=${batchBlocks} 2>&1 >> "$log") || {
+    said=$(append 2>&1) || {
       true > "$log"
-      said=$(dd bs=${batchBlockBytes} count=${batchBlocks} 2>&1 > /dev/null) || exit 1
+      said=$(copy 2>&1 > /dev/null) || exit 1
     }
     case $said in 0+0*) exit 0 ;; esac
     if [ "$(size)" -ge ${fileBytesSoft} ]; then

@@ -73,6 +73,7 @@ export interface DaemonProcess {
 export interface LaunchOptions extends Omit<Limits, 'unenforced'> {
   readonly folder: string;
   readonly note: ProcessNote;
+  readonly syncsOutput?: boolean;
 }
 
 const noteFile = 'process.json';
@@ -168,9 +169,10 @@ export async function launchProcess(options: LaunchOptions): Promise<DaemonProce
   rmSync(join(folder, statFile), { force: true });
   await writeDurably(join(folder, noteFile), JSON.stringify(note));
   const limits = [String(dataKib ?? 0), String(files ?? 0), processors?.join(',') ?? '-'];
+  const sync = options.syncsOutput === true ? 'sync' : '-';
   const subprocess = execa(
     'sh',
-    ['-c', launchScript, 'bellwether', folder, ...limits, ...note.argv],
+    ['-c', launchScript, 'bellwether', folder, sync, ...limits, ...note.argv],
     {
       detached: true,
       stdio: 'ignore',

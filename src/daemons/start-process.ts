@@ -76,6 +76,7 @@ export async function startProcess(
     note: { ...noteFor([binary, ...prepared.args], ports, wanted), applied },
     ...limits,
     env: { ...limits.env, ...prepared.env },
+    syncsOutput: prepared.syncsOutput === true,
   });
   return { process: process_, context, notes, unenforced: limits.unenforced };
 }

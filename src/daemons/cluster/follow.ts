@@ -193,6 +193,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
       foreign !== null && isUsers(context, name) && context.options.ports?.cluster === undefined;
     return {
       args: ['--config', context.folder, name, 'run'],
+      syncsOutput: true,
       env: {
         CLUSTER_PEERNAME: federation.peerName,
         ...(keepsSwarm ? {} : swarm),

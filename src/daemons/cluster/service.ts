@@ -61,7 +61,11 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     const kubo = kuboMultiaddr(context);
     return {
       args: ['daemon'],
+      // Only its output shows which of kubo's pins it has made (kubo-changes.ts).
+      syncsOutput: true,
       env: {
+        // A line for each of the agent's probes would cost a sync, and displace that evidence.
+        IPFS_CLUSTER_LOG_LEVEL: process.env.IPFS_CLUSTER_LOG_LEVEL ?? 'info,restapilog:error',
         IPFS_CLUSTER_PATH: folder,
         CLUSTER_SECRET: view.secret,
         CLUSTER_PEERNAME: federation.peerName,

@@ -3,10 +3,12 @@
  * whoever comes later, refused when the pid is somebody else's, ended as a whole group, limited.
  */
 import {
+  constants,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -49,6 +51,7 @@ async function run(
     files?: number;
     processors?: number[];
     env?: Record<string, string>;
+    syncsOutput?: boolean;
   } = {},
 ): Promise<DaemonProcess> {
   const process = await launchProcess({
@@ -58,6 +61,7 @@ async function run(
     dataKib: limits.dataKib ?? null,
     processors: limits.processors ?? null,
     files: limits.files ?? null,
+    syncsOutput: limits.syncsOutput === true,
   });
   started.push(process);
   return process;
@@ -74,6 +78,14 @@ async function until(what: string, done: () => Promise<boolean> | boolean): Prom
 const linesOf = async (folder: string): Promise<readonly string[]> =>
   (await createOutputLog(folder).tail(100)).lines;
 
+function standardOutputOf(pid: string): string | null {
+  try {
+    return readlinkSync(`/proc/${pid}/fd/1`);
+  } catch {
+    return null;
+  }
+}
+
 test('it runs with its environment, and its output and exit code are kept', async () => {
   const folder = folderHere();
   const process = await run(folder, 'echo "$GREETING"; echo oops >&2; exit 3');
@@ -81,6 +93,20 @@ test('it runs with its environment, and its output and exit code are kept', asyn
   await until('its output', async () => (await linesOf(folder)).length === 2);
   expect(await linesOf(folder)).toEqual(['hello', 'oops']);
 });
+
+test.for([true, false])(
+  'its output is synced only on request: %s',
+  async (syncsOutput, context) => {
+    needs('/proc', context);
+    const folder = folderHere();
+    await run(folder, 'echo one; echo two; sleep 600', { syncsOutput });
+    await until('its output', async () => (await linesOf(folder)).length === 2);
+    const log = join(folder, 'output.log');
+    const writer = readdirSync('/proc').find((pid) => standardOutputOf(pid) === log);
+    const flags = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/${writer}/fdinfo/1`, 'utf8'))?.[1];
+    expect((Number.parseInt(flags ?? '', 8) & constants.O_DSYNC) !== 0).toBe(syncsOutput);
+  },
+);
 
 test('100 MB of output stall nobody and stay within the cap, the newest lines last', async () => {
   const folder = folderHere();
