@@ -122,7 +122,7 @@ test('the surviving state outlasts a rollback to an earlier version, and can be 
   const diff = `GET /v1/names/chosen/diff?to=${version}`;
   expect((await ask(master, diff)).text).toContain('is a stranded state');
   const { changes } = (await ask(master, `${diff}&from=${earlier.version}`)).json;
-  expect(changes).toContainEqual(expect.objectContaining({ path: '/object' }));
+  expect(changes).toContainEqual({ change: 'added', path: 'object' });
   await must(master, 'name', 'rollback', 'chosen', '--to', `${version}`);
   expect((await s3('GET /chosen/object')).text).toBe(objectOf('chosen'));
 });
