@@ -7,7 +7,7 @@ import { createCluster, freePorts, until } from './cluster.ts';
 import { carOf } from './folders.ts';
 import { type Answer, carType, type Sending, send } from './requests.ts';
 import type { S3Key } from './s3-requests.ts';
-import { blocksOf, embeddedBlocks } from './stored-blocks.ts';
+import { blocksOf, embeddedBlocks, storedBlocks } from './stored-blocks.ts';
 
 export const nodes = ['master-1', 'master-2', 'worker-1'] as const;
 export type NodeName = (typeof nodes)[number];
@@ -101,7 +101,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
 
   /** The nodes whose stores have every block below the CID. */
   const holdersOf = (cid: string): NodeName[] =>
-    nodes.filter((node) => blocksOf(cid, [storeOf(node)]) !== null);
+    nodes.filter((node) => blocksOf(cid, [storedBlocks(cluster.node(node).data)]) !== null);
 
   /** Waits until `count` stores have the content, and the leader counts those copies. */
   function copied(cid: string, count: number): Promise<void> {
@@ -137,7 +137,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
   async function setFull(node: NodeName, isFull: boolean): Promise<void> {
     const path = join(cluster.dir, `${node}.yaml`);
     const config = JSON.parse(readFileSync(path, 'utf8'));
-    const content = isFull ? { reserveBytes: 2 ** 50 } : {};
+    const content = { ...config.content, reserveBytes: isFull ? 2 ** 50 : undefined };
     writeFileSync(path, JSON.stringify({ ...config, content }));
     await cluster.signal(node, 'SIGTERM');
     await startAll();
