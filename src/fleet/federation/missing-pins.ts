@@ -55,11 +55,11 @@ export function createMissingPins(deps: MissingPinsDeps) {
       .filter((known) => known.row?.held === undefined && followsRemoval(known, deps.wallMs()))
       .slice(0, askedMax);
     const gone = new Set<SharedPin>();
-    if (asked.length === 0) return { gone, unpinned: new Set<CidText>() };
+    if (asked.length === 0) return { gone, unpinned: new Set<CidText>(), doubtful: 0 };
     const { lacking, unpinned } = await deps.askPeers(asked.map(recordedPinOf));
     for (const known of asked)
       if (lacking.has(known.cid) && (await round.isAbsent(known))) gone.add(known);
-    return { gone, unpinned };
+    return { gone, unpinned, doubtful: asked.length - gone.size };
   }
 
   /** Returns false if the guard on many removals has refused them. */
@@ -80,7 +80,7 @@ export function createMissingPins(deps: MissingPinsDeps) {
   /** Returns the pins to pin there again, and the number of those that wait for other peers. */
   async function settle(round: MissingRound, missing: readonly SharedPin[]) {
     if (missing.length === 0) return { forgotten: [], waiting: 0 };
-    const { gone, unpinned: seenElsewhere } = await goneEverywhere(round, missing);
+    const { gone, unpinned: seenElsewhere, doubtful } = await goneEverywhere(round, missing);
     const wasListedHere = await deps.witness.confirm();
     const byFate = Map.groupBy(missing, (known): Fate => {
       const absence = {
@@ -94,8 +94,11 @@ export function createMissingPins(deps: MissingPinsDeps) {
     const forgotten = byFate.get('pin-again') ?? [];
     const kept = byFate.get('hold') ?? [];
     const counted = held.size + kept.length + unpinned.length;
-    const isMany =
-      Math.max(counted, round.absent - forgotten.length) > removalsAllowed(round.total);
+    const allowed = removalsAllowed(round.total);
+    const unexplained = round.absent - forgotten.length;
+    const isMany = Math.max(counted, unexplained - doubtful) > allowed;
+    // A service that catches up lacks many pins too. Only a later round can tell.
+    const deferred = !isMany && unexplained > allowed ? unpinned.splice(0) : [];
     const refused = isMany || !(await remove(round, unpinned)) ? unpinned : [];
     const unmarked = kept.filter(({ row }) => row?.held === undefined);
     await round.commit([
@@ -103,7 +106,7 @@ export function createMissingPins(deps: MissingPinsDeps) {
       ...unmarked.map((known) => heldRemoval(known, 'missing')),
     ]);
     for (const { cid } of [...refused, ...kept]) if (held.size < heldMax) held.add(cid);
-    return { forgotten, waiting: byFate.get('wait')?.length ?? 0 };
+    return { forgotten, waiting: deferred.length + (byFate.get('wait')?.length ?? 0) };
   }
 
   return {

@@ -166,6 +166,28 @@ test.each([
   },
 );
 
+test("an unpin waits while the leader's service catches up, and is then followed", async () => {
+  const { services, cids, ours, held, round, settle, witnessPass } = await setUp(150);
+  const last = cids.at(-1) ?? '';
+  await witnessPass(1);
+  services[0].kill(120);
+  for (const service of services.slice(1)) service.unpin(last);
+  expect((await round()).lacking).toBe(120);
+  expect([ours(), held()]).toEqual([cids, 0]);
+  await settle();
+  expect([ours(), held()]).toEqual([cids.filter((cid) => cid !== last), 0]);
+});
+
+test('too many unpins are all held, although most reach the other services late', async () => {
+  const { services, cids, ours, held, round, settle, spread } = await setUp(150);
+  for (const cid of cids.slice(0, 2)) services[0].unpin(cid);
+  spread();
+  for (const cid of cids.slice(2, 101)) services[0].unpin(cid);
+  await round();
+  await settle();
+  expect([ours().length, held()]).toEqual([150, 101]);
+});
+
 test('a removal that could not be committed is tried again', async () => {
   const { services, world, first, cids, ours, round, settle, spread } = await setUp(2);
   services[0].unpin(first);
