@@ -91,7 +91,8 @@ export async function judge(
     if (machines.length > 0 && findings.length < fewest.count)
       fewest = { count: findings.length, sinceMs: performance.now() };
     if (losses < lossReadings && performance.now() < fewest.sinceMs + stalledMsMax) continue;
-    keepEvidence(fleet.dir, { findings, machines });
+    const statuses = await Promise.all(fleet.nodes.map((node) => fleet.cluster.page(node)));
+    keepEvidence(fleet.dir, { findings, machines, statuses });
     const lines = shortened(findings).map((finding) => `${stage.name}, ${finding}`);
     throw new Error(lines.join('\n'));
   }
