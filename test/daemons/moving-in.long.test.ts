@@ -440,7 +440,8 @@ test('with the engine ipfs-cluster both sides have one pinset', async () => {
   await post(leaving, 'DELETE');
   const changed = { replication_factor_min: 1, replication_factor_max: 2, name: 'old' };
   await poll(() => their(old)).toMatchObject({ ...changed, allocations: { length: 2 } });
-  expect(await their(old)).toHaveProperty('metadata', { team: 'data' });
+  const bellwether = expect.stringMatching(/^rewritten-/);
+  await poll(() => their(old)).toHaveProperty('metadata', { team: 'data', bellwether });
   await poll(() => our(added)).toMatchObject({ name: 'renamed', min: 1, max: 1 });
   await poll(() => our(leaving)).toBeUndefined();
   expect(await our(old)).toMatchObject({ min: 1, max: 2, labels: { team: 'data' } });

@@ -27,6 +27,7 @@ import type { DaemonClient, Endpoint } from '../../daemons/daemon-client.ts';
 import { hasBlock, importCar } from '../../daemons/kubo/import-car.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
+import { rewrittenMark } from '../../replication/adoption/removal-rules.ts';
 import { writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { EmitEvent } from '../../wire/event.ts';
@@ -96,6 +97,12 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const now = await readPin(to, wanted.cid);
     if ((now !== null && !isOurs(now)) || !(await mayChange(node))) return null;
     return ask((signal) => pin(client, wanted, signal));
+  }
+
+  /** The entry to write now in place of `old`. A user's entry stays a user's. */
+  function withMark(entry: ClusterAllocation, old: ClusterAllocation): ClusterAllocation {
+    const mark = isOurs(old) ? 'pin' : rewrittenMark(deps.wallMs());
+    return { ...entry, metadata: { ...entry.metadata, [markName]: mark } };
   }
 
   const emitPinned = ({ cid, min, peers }: Wanted): void =>
@@ -206,7 +213,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     // The service would give a new pin as many peers as its maximum allows.
     if (peers.length > 0)
       await ask((signal) => repin(client, movingPin(entry, peers.length), peers, signal));
-    return ask((signal) => repin(client, entry, peers, signal));
+    return ask((signal) => repin(client, withMark(entry, entry), peers, signal));
   }
 
   /** Leaves the pin on exactly these peers, marked as moving. Returns whether it did. */
@@ -283,10 +290,9 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const { client, node } = to;
     if (move !== null && !(await mayMove(to, known, move))) return null;
     await deps.announceChange(known.cid);
-    const metadata = { ...shown.metadata, ...(isOurs(known) && { [markName]: 'pin' }) };
-    const marked = { ...shown, metadata };
-    if (move !== null && !(await setPeers(to, known, move, marked))) return null;
+    if (move !== null && !(await setPeers(to, known, move, withMark(shown, known)))) return null;
     if (!(await mayChange(node))) return null;
+    const marked = withMark(shown, known);
     const written = await ask((signal) => repin(client, marked, move?.peers ?? [], signal));
     const min = shown.replication_factor_min;
     deps.event('cluster-pin', { cid: known.cid, min, peers: written.allocations ?? [] });

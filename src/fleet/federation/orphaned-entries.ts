@@ -9,12 +9,12 @@
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import type { SharedPin } from '../../catalog/cluster-pins.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { allocation, type ClusterAllocation, isOurs, unpin } from '../../daemons/cluster/rest.ts';
+import { allocation, type ClusterAllocation, unpin } from '../../daemons/cluster/rest.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
-import { removedUpToMs } from '../../replication/adoption/removal-rules.ts';
+import { isMirrorsWrite, removedUpToMs } from '../../replication/adoption/removal-rules.ts';
 import { isPart, writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
@@ -48,7 +48,7 @@ export interface OrphanedEntriesDeps {
 /** Whether a removal in the catalog has ended this entry. */
 export function isEnded(entry: ClusterAllocation, known: SharedPin, isShared: boolean): boolean {
   if (known.removedAtMs === null || isPart(entry)) return false;
-  if (isOurs(entry)) return true;
+  if (isMirrorsWrite(entry)) return true;
   return isShared && known.row?.digests != null && writtenAtMsOf(entry) <= removedUpToMs(known);
 }
 

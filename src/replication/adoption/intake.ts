@@ -25,6 +25,7 @@ import {
   entryVersionAfter,
   entryVersionOf,
   hasLatestEntry,
+  isMirrorsWrite,
   isNewer,
   isRemovalRow,
   removedUpToMs,
@@ -147,7 +148,7 @@ export function intakeOf(
     const wasRemoved =
       known.removedAtMs === null
         ? changed.length === 0 && (isOurs(primary) || row.writtenAtMs === old?.writtenAtMs)
-        : isOurs(primary) || (base !== null && row.writtenAtMs <= removedUpToMs(known));
+        : isMirrorsWrite(primary) || (base !== null && row.writtenAtMs <= removedUpToMs(known));
     if (wasRemoved) return result('removed-here', old && isRemovalRow(old) ? null : row);
     if (isPackPin(policy) || (policy.expiresAtMs ?? Infinity) <= context.nowMs)
       return result('skipped', bare);
@@ -160,7 +161,8 @@ export function intakeOf(
   }
   const isFirst = base === null || isNewer(known);
   // Neither the mirror's own entry nor that of a pin which was removed here has anything to add.
-  const isStale = isOurs(primary) || (base !== null && row.writtenAtMs === old?.writtenAtMs);
+  const isStale =
+    isMirrorsWrite(primary) || (base !== null && row.writtenAtMs === old?.writtenAtMs);
   if (known.isNeeded || (isFirst && isStale)) return result('same', row);
   const wanted = isFirst ? union(pin, policy) : merged(pin, policy, changed);
   if (isDeepStrictEqual(wanted, merged(pin, policy, []))) return result('same', row);

@@ -14,11 +14,27 @@ import {
   writeRow,
 } from '../../catalog/cluster-pins.ts';
 import { givenLabel } from '../../catalog/given-cid.ts';
+import { isOurs, markName } from '../../daemons/cluster/rest.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RecordedPin } from '../../wire/federation-message.ts';
+import { type TheirPin, writtenAtMsOf } from './their-pins.ts';
 
 /** How far the clock of an ipfs-cluster peer may differ from the leader's. */
 const clockErrorMs: Ms = 10_000;
+
+/** Marks a user's entry that the mirror writes again. */
+export const rewrittenMark = (nowMs: Ms): string => `rewritten-${Math.floor(nowMs / 1000)}`;
+
+/**
+ * Whether the entry is the mirror's write, and so no user's wish. The row may not show that write,
+ * if the leader died just after it. A user's later pin with equal options keeps the mark, but has a
+ * later time.
+ */
+export function isMirrorsWrite(entry: TheirPin): boolean {
+  const seconds = /^rewritten-(\d+)$/.exec(entry.metadata?.[markName] ?? '')?.[1];
+  if (seconds === undefined) return isOurs(entry);
+  return writtenAtMsOf(entry) <= Number(seconds) * 1000 + clockErrorMs;
+}
 
 /** Whether the pin was made after the row, so that the row speaks of an earlier one. */
 export const isNewer = ({ pin, rowVersion }: SharedPin): boolean =>

@@ -73,6 +73,8 @@ export function createSharedFleet(options: FleetOptions = {}) {
     knowsProcesses: true,
     /** Whether a round lasts long enough to commit the rows of the entries that it has added. */
     recordsAdded: true,
+    /** Whether the leader dies before it can commit the rows of what it has written there. */
+    losesRows: false,
     /** The services whose agents do not answer the leader. */
     silent: new Set<Service>(),
     /** Runs while the leader waits for the other services' answers. */
@@ -93,7 +95,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
   async function propose(command: Command) {
     if (world.refusal !== null && JSON.stringify(command).includes('ofPins'))
       throw new AgentError(world.refusal, 'the removal was refused');
-    return run(command);
+    return world.losesRows ? { ok: false } : run(command);
   }
   async function query(name: 'stats' | 'clusterPins.get', args: never) {
     const { plantInRows = (known) => known } = options;

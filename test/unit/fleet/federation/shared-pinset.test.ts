@@ -1,6 +1,8 @@
 /** Which of the pins that a service no longer lists are removed here. */
 import { expect, test } from 'vitest';
 import { queries } from '../../../../src/catalog/queries.ts';
+import { isOurs } from '../../../../src/daemons/cluster/rest.ts';
+import { metadataOf } from '../../../../src/replication/adoption/their-pins.ts';
 import { takeOver } from '../../../../src/wire/adoption-rows.ts';
 import { open, setUp } from './open-fleet.ts';
 import { cidOf, version0Of } from './shared-fleet.ts';
@@ -44,7 +46,9 @@ test('pins that killed services have forgotten are pinned there again, as they w
   await settle();
   const entries = () =>
     Object.fromEntries(
-      services[0].list().map(({ timestamp: _, expire_at: __, ...entry }) => [entry.cid, entry]),
+      services[0].list().map(({ timestamp: _, expire_at: __, ...entry }) => {
+        return [entry.cid, { ...entry, metadata: metadataOf(entry), isOurs: isOurs(entry) }];
+      }),
     );
   const before = { entries: entries(), ours: ours() };
   for (const service of services) service.kill();
@@ -221,6 +225,34 @@ test('our removal reaches them, unless they pin it again meanwhile', async () =>
   await round(() => services[0].pin(first));
   await round();
   expect([theirs(), ours()]).toEqual([[first], [first]]);
+});
+
+test.each(['changed', 'restored'])(
+  "a removed pin stays removed, although a dying leader has just %s a user's entry",
+  async (what) => {
+    const { services, world, first, ours, theirs, add, remove, round, settle } = await setUp(1);
+    world.wallMs += 60_000;
+    if (what === 'changed') add(first, { name: 'renamed' });
+    else for (const service of services) service.kill();
+    world.losesRows = true;
+    await round();
+    expect(theirs()).toEqual([first]);
+    Object.assign(world, { losesRows: false, leader: 1 });
+    remove(first);
+    await settle();
+    expect([ours(), theirs()]).toEqual([[], []]);
+  },
+);
+
+test("a user's later pin counts, even if it has kept the mirror's mark", async () => {
+  const { services, world, first, ours, add, remove, settle } = await setUp(1);
+  add(first, { name: 'renamed' });
+  await settle();
+  remove(first);
+  world.wallMs += 11_000;
+  services[0].pin(first, { metadata: services[0].get(first)?.metadata ?? {} });
+  await settle();
+  expect(ours()).toEqual([first]);
 });
 
 test("a withdrawal is never taken for a removal, and spares a user's pin", async () => {

@@ -38,7 +38,7 @@ async function runHistory(number: number, plants: Plants = {}) {
   async function step(): Promise<void> {
     const cid = prng.pick(cids);
     const service = prng.pick(services);
-    const kind = prng.int(37);
+    const kind = prng.int(39);
     // The mirror's writes may fall into one second.
     world.tickMs = prng.chance(0.5) ? 0 : 1000;
     if (kind < 3) {
@@ -62,7 +62,11 @@ async function runHistory(number: number, plants: Plants = {}) {
     else if (kind < 18) service.hear(prng.pick(services), 1 + prng.int(4));
     else if (kind < 21) fleet.spread();
     else if (kind < 26) await fleet.witnessPass(prng.int(3));
-    else await fleet.round();
+    else {
+      world.losesRows = kind < 28;
+      await fleet.round();
+      world.losesRows = false;
+    }
   }
 
   function brokenRule(): string | null {
