@@ -44,7 +44,7 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
   const isRunning = (peer: PeerId): boolean =>
     ['alive', 'suspect'].includes(deps.stateOf(peer) ?? '');
 
-  /** A blocked link can make its peer look failed, so a narrow one stays until it has left. */
+  /** A blocked link can make its peer look failed, also before the first check of that path. */
   function targets(): PeerId[] {
     const { voters, members } = directory.configuration();
     if (!voters.includes(self)) return [];
@@ -54,8 +54,8 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
       .filter(({ peerId, votes }) => votes && peerId !== self)
       .sort((a, b) => b.rank - a.rank)
       .map(({ peerId }) => peerId)
-      .filter((peer) => isRunning(peer) || (isNarrow(peer) && deps.stateOf(peer) !== 'left'));
-    const standbys = others.filter((peer) => !voters.includes(peer));
+      .filter((peer) => deps.stateOf(peer) !== 'left');
+    const standbys = others.filter((peer) => !voters.includes(peer) && isRunning(peer));
     const direct = leads ? standbys.slice(0, standbysMax) : [];
     return others.filter(
       (peer) => voters.includes(peer) || direct.includes(peer) || isNarrow(peer),
