@@ -93,8 +93,8 @@ async function startAgents(say, { count, program = programOf(), config: { logLev
 }
 
 /** Three voters; `ending` takes the names of those that are ended on purpose. */
-export async function startCluster(say, config = { logLevel: 'warn' }) {
-  const started = await startAgents(say, { count: voterCount, config });
+export async function startCluster(say, config = { logLevel: 'warn' }, program = undefined) {
+  const started = await startAgents(say, { count: voterCount, config, program });
   const { cluster, startedMs } = started;
   const leader = await until('a leader', 60_000, () => actingLeader(cluster), 5);
   const electionMs = performance.now() - startedMs;
