@@ -35,6 +35,7 @@ function choose(waiting: Member[]): [Member[], Member[]] {
 export function createAddGroups(
   send: Send,
   monoMs: () => Ms,
+  queuedTooLong: () => AgentError,
 ): (add: DueAdd) => Promise<CommandResult> {
   async function sendTogether(group: readonly Member[]): Promise<void> {
     const [first] = group;
@@ -66,7 +67,7 @@ export function createAddGroups(
 
   function isDue({ item, reject }: Member): boolean {
     if (monoMs() < item.deadlineMs) return true;
-    reject(new AgentError('overloaded', 'the command was still queued at its deadline'));
+    reject(queuedTooLong());
     return false;
   }
 

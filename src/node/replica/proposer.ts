@@ -65,6 +65,10 @@ export interface ProposerDeps {
 const putsPin = (command: Command): boolean =>
   simpleCommandsOf(command).some(({ type }) => type === 'pin.put');
 
+const hadNoQuorum = (outcome: Outcome): boolean =>
+  outcome.type === 'unknown' ||
+  (outcome.type === 'refused' && (outcome.code === 'no-quorum' || outcome.code === 'not-leader'));
+
 /** One session's sequence numbers. A command is sent only while its number is in the window. */
 interface Session {
   readonly id: SessionId;
@@ -88,7 +92,15 @@ export function createProposer(deps: ProposerDeps): Proposer {
   let opened: Session | null = null;
   let stopped: AgentError | null = null;
   let nextId: SessionId = deps.firstSession;
+  /** Whether the entry that was settled last had no quorum. */
+  let lacksQuorum = false;
   const blocked: { deadlineMs: Ms; resolve: (number: Numbered | null) => void }[] = [];
+
+  /** The error of a command whose deadline passed while it waited for those before it. */
+  const queuedTooLong = (): AgentError =>
+    lacksQuorum
+      ? new AgentError('no-quorum', 'the command was not sent: no quorum confirmed those before it')
+      : new AgentError('overloaded', 'the command was still queued at its deadline');
 
   const send = (envelope: Envelope, deadlineMs: Ms): Promise<Outcome> => {
     if (stopped !== null) return Promise.reject(stopped);
@@ -161,8 +173,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
         blocked.push({ deadlineMs, resolve }),
       );
       if (number !== null) return number;
-      if (clock.now().monoMs >= deadlineMs)
-        throw new AgentError('overloaded', 'the command was still queued at its deadline');
+      if (clock.now().monoMs >= deadlineMs) throw queuedTooLong();
     }
   }
 
@@ -197,7 +208,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       serveBlocked(number.session);
     }
   };
-  const sendAdd = createAddGroups(sendNumbered, () => clock.now().monoMs);
+  const sendAdd = createAddGroups(sendNumbered, () => clock.now().monoMs, queuedTooLong);
 
   /** Returns the command as an add that can share an entry, or null. */
   function addOf(command: Command, { idempotency, isAdd }: ProposeOptions): Add | null {
@@ -240,7 +251,10 @@ export function createProposer(deps: ProposerDeps): Proposer {
         if (opening === attempt) opening = null;
       });
     },
-    outcome: (ref, outcome) => waiters.settle(ref, outcome),
+    outcome: (ref, outcome) => {
+      lacksQuorum = hadNoQuorum(outcome);
+      waiters.settle(ref, outcome);
+    },
     stop: (error) => {
       stopped = error;
       // As these settle, blocked commands get their numbers and are then refused.

@@ -121,6 +121,21 @@ describe('proposer', () => {
     await Promise.all(all);
   });
 
+  test('a command that expires behind a full window names the lost quorum', async () => {
+    const { proposer, sent, answer, turn, propose } = setUp(1);
+    proposer.prepare();
+    answer(0, applied(1));
+    await turn();
+    const both = [propose(), propose(0)];
+    await turn();
+    proposer.outcome(sent[1]?.ref ?? 0, { type: 'unknown' });
+    expect(await Promise.all(both)).toMatchObject([
+      { code: 'outcome-unknown' },
+      { code: 'no-quorum' },
+    ]);
+    expect(sent).toHaveLength(2);
+  });
+
   test('what is wanted of a pin carries the time by which pins end', async () => {
     const { sent, answer, turn, propose } = setUp();
     const pin = pinPut('bafkreitest', {});
@@ -244,10 +259,10 @@ describe('adds', () => {
     made.answer(1, applied(2));
     await first;
     made.sent.length = 0;
-    const add = (cid: string, key: string | null = null, text = '') => {
+    const add = (cid: string, key: string | null = null, text = '', timeoutMs = 5000) => {
       const idempotency = key === null ? null : { key, requestHash: '0'.repeat(64) };
       const batch: Command = { type: 'batch', commands: [pin(cid), put(cid, { text })] };
-      return made.proposer.propose(batch, { idempotency, timeoutMs: 5000, isAdd: true });
+      return made.proposer.propose(batch, { idempotency, timeoutMs, isAdd: true });
     };
     const commands = () => made.sent.map(({ envelope }) => envelope.command);
     return { ...made, add, commands };
@@ -265,6 +280,20 @@ describe('adds', () => {
     const refusal = { ok: false, index: 7, code: 'conflict', detail: 'no' } as const;
     answer(0, { ok: true, index: 7, version: 7, value: { results: [refusal, null] } });
     expect(await results).toMatchObject([refusal, { ok: true, index: 7, version: 7 }]);
+  });
+
+  test.for([
+    ['no-quorum', { type: 'unknown' }],
+    ['no-quorum', { type: 'refused', code: 'no-quorum', detail: 'no leader is known' }],
+    ['overloaded', { type: 'applied', index: 7, term: 1, result: encodeResult(applied(7)) }],
+  ] as const)('that expire in the queue fail with %s after the outcome %j', async ([code, end]) => {
+    const { add, proposer, sent } = await opened();
+    add(cids[0]).catch(() => undefined);
+    await expect.poll(() => sent.length).toBe(1);
+    const queued = add(cids[1], null, '', 0);
+    proposer.outcome(sent[0]?.ref ?? 0, end);
+    await expect(queued).rejects.toMatchObject({ code });
+    expect(sent).toHaveLength(1);
   });
 
   test('of one pin take separate entries', async () => {
