@@ -3,6 +3,7 @@
  * Unless forced, it is refused if the cluster depends on the node or would lose the CA key with it.
  * A node that is no longer a member just stops.
  */
+import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
@@ -15,12 +16,37 @@ import type { Operations, Reason } from './api.ts';
 const askTimeoutMs: Ms = 15_000;
 /** Longer than a membership change whose answer was lost can still be in progress. */
 const undecidedMs: Ms = 30_000;
+/** For this long, the member asks again while only re-hashes are in its way. */
+const rehashesMsMax: Ms = 30_000;
+/** The same for the leader. Its last answer and the removal must fit into `askTimeoutMs`. */
+const leadersRehashesMsMax: Ms = 6000;
+const askAgainMs: Ms = 100;
 
 /** Reasons that the member checks itself and that cost no copy. The leader doesn't recheck them. */
 const settledBefore: ReadonlySet<string> = new Set(['quorum', 'voters-changing', 'reserved']);
 
-const missed = (reasons: readonly Reason[]): string =>
-  `it would be missed (${reasons.map(({ detail }) => detail).join('; ')}): drain it first`;
+const isOnlyRehashing = (reasons: readonly Reason[]): boolean =>
+  reasons.length > 0 && reasons.every(({ code }) => code === 'rehashing');
+
+/**
+ * A busy name makes new pins between a drain's end and the leave, and their re-hashes may outlast
+ * one question. They end without anyone's help, whereas a refusal would undo the drain.
+ */
+async function afterRehashes(
+  ask: () => Promise<readonly Reason[]>,
+  untilMs: Ms,
+): Promise<readonly Reason[]> {
+  for (;;) {
+    const reasons = await ask();
+    if (!isOnlyRehashing(reasons) || performance.now() >= untilMs) return reasons;
+    await wait(askAgainMs);
+  }
+}
+
+function missed(reasons: readonly Reason[]): string {
+  const details = reasons.map(({ detail }) => detail).join('; ');
+  return isOnlyRehashing(reasons) ? details : `it would be missed (${details}): drain it first`;
+}
 
 const staying = (whys: readonly string[]): AgentError =>
   new AgentError(
@@ -64,8 +90,9 @@ export function createOwnRemoval(
           'timed out behind other members that are leaving; nothing was done',
         );
       if (!leads()) throw new AgentError('not-leader', 'the leader has changed: try again');
-      const reasons = force ? [] : await deps.reasons(peer);
-      const blocking = reasons.filter(({ code }) => !settledBefore.has(code));
+      const ask = async (): Promise<Reason[]> =>
+        (await deps.reasons(peer)).filter(({ code }) => !settledBefore.has(code));
+      const blocking = force ? [] : await afterRehashes(ask, askedMs + leadersRehashesMsMax);
       if (blocking.length > 0) throw staying([missed(blocking)]);
       await go();
     });
@@ -109,10 +136,12 @@ export interface LeaveDeps {
 }
 
 export function createLeave(deps: LeaveDeps): Operations['leave'] {
+  /** The quorum is no obstacle, because the set of voters shrinks too. */
+  const obstacles = async (): Promise<Reason[]> =>
+    (await deps.reasons()).filter(({ code }) => code !== 'quorum');
+
   /** Reports all objections at once, so that a user who then forces it knows what is lost. */
-  async function mustBeSpared(reasons: readonly Reason[]): Promise<void> {
-    // The quorum is no obstacle, because the set of voters shrinks too.
-    const blocking = reasons.filter(({ code }) => code !== 'quorum');
+  async function mustBeSpared(blocking: readonly Reason[]): Promise<void> {
     const whys: string[] = [];
     if (blocking.length > 0) whys.push(missed(blocking));
     const whyKept = await deps.custody.whyKept();
@@ -122,7 +151,7 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
   }
 
   return async ({ owner, force }) => {
-    const reasons = await deps.reasons();
+    const reasons = await afterRehashes(obstacles, performance.now() + (force ? 0 : rehashesMsMax));
     // The node was already forgotten, so there is nothing to remove.
     if (deps.isGone() || reasons.some(({ code }) => code === 'not-a-member')) {
       await deps.onLeft();

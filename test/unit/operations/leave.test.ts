@@ -53,6 +53,27 @@ test('who would be missed stays, and so does the last that has the authority key
   expect(done).toEqual(['removed by op with force', 'left']);
 });
 
+test('a leave waits for re-hashes, but for no other objection', async () => {
+  const { state, done, leave } = setUp();
+  state.codes = ['rehashing', 'pins'];
+  await expect(leave()).rejects.toThrow('would be missed');
+  state.codes = ['quorum', 'rehashing'];
+  const leaving = leave();
+  state.codes = [];
+  await leaving;
+  expect(done).toEqual(['removed by op', 'left']);
+});
+
+test('re-hashes that do not end refuse a leave, without the advice to drain', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  const { state, done, leave } = setUp();
+  state.codes = ['rehashing'];
+  const leaving = leave();
+  vi.advanceTimersByTime(30_000);
+  await expect(leaving).rejects.toThrow('this node stays: because of rehashing; or repeat');
+  expect(done).toEqual([]);
+});
+
 test.each([
   ['by its leader', { gone: false, codes: ['not-a-member'] }],
   ['by others, without a leader', { gone: true, codes: ['no-leader'] }],
@@ -144,6 +165,18 @@ test('who leaves asks the leader, which takes out nobody but who asks', async ()
   state.leader = null;
   await expect(leave()).rejects.toMatchObject({ code: 'no-quorum' });
   expect(done).toEqual([]);
+});
+
+test('the leader asks again while only re-hashes are in the way', async () => {
+  const { state, done, asked } = asking(true);
+  state.leader = 'n1';
+  state.reasons = ['reserved', 'rehashing'];
+  const removing = asked('w1', false);
+  await new Promise(setImmediate);
+  expect(done).toEqual([]);
+  state.reasons = [];
+  await removing;
+  expect(done).toEqual(['w1 removed by op']);
 });
 
 test('a voter proposes to leave where the leader is too old to be asked', async () => {
