@@ -143,8 +143,8 @@ export const productBugs: readonly ProductBug[] = [
     edits: [
       {
         file: 'replication/adoption/removal-rules.ts',
-        find: "if (absence.wasListed) return 'remove';",
-        replace: "if (absence.isEverywhere) return 'remove';",
+        find: "return absence.isEverywhereInReach ? 'pin-again' : 'wait';",
+        replace: "return absence.isEverywhere ? 'remove' : 'wait';",
       },
     ],
     faults: ['power cut of all machines'],

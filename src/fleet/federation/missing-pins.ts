@@ -20,7 +20,7 @@ import {
 } from '../../replication/adoption/removal-rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RecordedPin } from '../../wire/federation-message.ts';
-import type { PeerAnswers } from './peer-pinsets.ts';
+import { noAnswers, type PeerAnswers } from './peer-pinsets.ts';
 import type { Witness } from './witness.ts';
 
 /** A round's removals share one log entry, so the unpin guard accepts all or none. */
@@ -50,16 +50,16 @@ export interface MissingRound {
 export function createMissingPins(deps: MissingPinsDeps) {
   const held = new Set<CidText>();
 
-  async function goneEverywhere(round: MissingRound, missing: readonly SharedPin[]) {
+  /** `gone` has the pins that neither the own service nor a peer in reach has. */
+  async function askServices(round: MissingRound, missing: readonly SharedPin[]) {
     const asked = missing
       .filter((known) => known.row?.held === undefined && followsRemoval(known, deps.wallMs()))
       .slice(0, askedMax);
     const gone = new Set<SharedPin>();
-    if (asked.length === 0) return { gone, unpinned: new Set<CidText>(), doubtful: 0 };
-    const { lacking, unpinned } = await deps.askPeers(asked.map(recordedPinOf));
+    const answers = asked.length === 0 ? noAnswers : await deps.askPeers(asked.map(recordedPinOf));
     for (const known of asked)
-      if (lacking.has(known.cid) && (await round.isAbsent(known))) gone.add(known);
-    return { gone, unpinned, doubtful: asked.length - gone.size };
+      if (answers.lackingInReach.has(known.cid) && (await round.isAbsent(known))) gone.add(known);
+    return { gone, answers, doubtful: asked.length - gone.size };
   }
 
   /** Returns false if the guard on many removals has refused them. */
@@ -80,12 +80,13 @@ export function createMissingPins(deps: MissingPinsDeps) {
   /** Returns the pins to pin there again, and the number of those that wait for other peers. */
   async function settle(round: MissingRound, missing: readonly SharedPin[]) {
     if (missing.length === 0) return { forgotten: [], waiting: 0 };
-    const { gone, unpinned: seenElsewhere, doubtful } = await goneEverywhere(round, missing);
+    const { gone, answers, doubtful } = await askServices(round, missing);
     const wasListedHere = await deps.witness.confirm();
     const byFate = Map.groupBy(missing, (known): Fate => {
       const absence = {
-        isEverywhere: gone.has(known),
-        wasListed: seenElsewhere.has(known.cid) || wasListedHere(recordedPinOf(known)),
+        isEverywhere: gone.has(known) && answers.lacking.has(known.cid),
+        isEverywhereInReach: gone.has(known),
+        wasListed: answers.unpinned.has(known.cid) || wasListedHere(recordedPinOf(known)),
         isExternal: deps.isExternal,
       };
       return fateOf(known, absence, deps.wallMs());

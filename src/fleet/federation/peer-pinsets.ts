@@ -25,23 +25,37 @@ export interface PeerPinsetsDeps {
 export interface PeerAnswers {
   /** The pins that no answering peer has. None, unless most peers answer, the own one counted. */
   readonly lacking: ReadonlySet<CidText>;
+  /** The same for any number of answers, if only the peers of unlinked members are silent. */
+  readonly lackingInReach: ReadonlySet<CidText>;
   /** The pins whose entry an answering peer has listed before. */
   readonly unpinned: ReadonlySet<CidText>;
 }
 
-/** `others` is the number of peers that were asked. */
+/** The other peers: how many there are, and how many of them are on linked members. */
+export interface PeerCounts {
+  readonly others: number;
+  readonly linked: number;
+}
+
+export const noAnswers: PeerAnswers = {
+  lacking: new Set(),
+  lackingInReach: new Set(),
+  unpinned: new Set(),
+};
+
 export function peerAnswersOf(
   pins: readonly RecordedPin[],
   answers: readonly PinsetHasAnswer[],
-  others: number,
+  { others, linked }: PeerCounts,
 ): PeerAnswers {
   const isMajority = 2 * (answers.length + 1) > others + 1;
   const listed = new Set(answers.flatMap(({ cids }) => cids));
-  const lacking = pins.filter(
-    ({ spellings }) => isMajority && !spellings.some((cid) => listed.has(cid)),
-  );
+  const lacking = pins
+    .filter(({ spellings }) => !spellings.some((cid) => listed.has(cid)))
+    .map(({ cid }) => cid);
   return {
-    lacking: new Set(lacking.map(({ cid }) => cid)),
+    lacking: new Set(isMajority ? lacking : []),
+    lackingInReach: new Set(isMajority || answers.length >= linked ? lacking : []),
     unpinned: new Set(answers.flatMap(({ listedBefore = [] }) => listedBefore)),
   };
 }
@@ -55,7 +69,7 @@ export function createPeerPinsets(deps: PeerPinsetsDeps) {
       }),
     ask: async (pins: readonly RecordedPin[]): Promise<PeerAnswers> => {
       const node = deps.node();
-      if (node === null) return { lacking: new Set(), unpinned: new Set() };
+      if (node === null) return noAnswers;
       const others = (deps.record()?.peers ?? []).filter(
         (peer) =>
           peer.kind === 'ipfs_cluster_service' &&
@@ -69,7 +83,9 @@ export function createPeerPinsets(deps: PeerPinsetsDeps) {
       });
       const settled = await Promise.allSettled(asked);
       const answers = settled.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-      return peerAnswersOf(pins, answers, others.length);
+      const links = node.mesh.links().filter(({ connected }) => connected);
+      const linked = others.filter((peer) => links.some(({ peerId }) => peerId === peer.node));
+      return peerAnswersOf(pins, answers, { others: others.length, linked: linked.length });
     },
   };
 }

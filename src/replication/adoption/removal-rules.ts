@@ -111,6 +111,8 @@ export const covers = ({ index, exceptions }: ListedMark, pin: RecordedPin): boo
 export interface Absence {
   /** Most peers have answered, and none of them has an entry. */
   readonly isEverywhere: boolean;
+  /** The same, or too few members are linked for that, and none of their peers has an entry. */
+  readonly isEverywhereInReach: boolean;
   /** On some member, the process that lacks the pin now has listed the row's entry before. */
   readonly wasListed: boolean;
   /** The operator runs the service, and may have unpinned it while no agent was looking. */
@@ -119,13 +121,17 @@ export interface Absence {
 
 export type Fate = 'wait' | 'remove' | 'pin-again' | 'hold';
 
-/** For a pin that `wasShared`, and that the leader's service lacks. */
+/**
+ * For a pin that `wasShared`, and that the leader's service lacks. A removal waits for most peers.
+ * A new entry does not wait for members that are gone: without one, no copy can be repaired.
+ */
 export function fateOf(known: SharedPin, absence: Absence, nowMs: Ms): Fate {
   if (!followsRemoval(known, nowMs)) return 'pin-again';
   if (known.row?.held !== undefined) return 'hold';
+  if (!absence.wasListed && !absence.isExternal)
+    return absence.isEverywhereInReach ? 'pin-again' : 'wait';
   if (!absence.isEverywhere) return 'wait';
-  if (absence.wasListed) return 'remove';
-  return absence.isExternal ? 'hold' : 'pin-again';
+  return absence.wasListed ? 'remove' : 'hold';
 }
 
 /** Leaves the removal to the operator, under every later leader too. */

@@ -77,6 +77,8 @@ export function createSharedFleet(options: FleetOptions = {}) {
     losesRows: false,
     /** The services whose agents do not answer the leader. */
     silent: new Set<Service>(),
+    /** The services whose agents have no link to the leader. */
+    away: new Set<Service>(),
     /** Runs while the leader waits for the other services' answers. */
     whileAsking: (_cids: readonly string[]): unknown => null,
   };
@@ -166,10 +168,14 @@ export function createSharedFleet(options: FleetOptions = {}) {
       askPeers: async (pins) => {
         const cids = pins.flatMap(({ spellings }) => spellings);
         world.whileAsking(cids);
-        const answers = agents
-          .filter((one) => one.service !== service && !world.silent.has(one.service))
+        const linked = agents.filter(
+          (one) => one.service !== service && !world.away.has(one.service),
+        );
+        const answers = linked
+          .filter((one) => !world.silent.has(one.service))
           .map((one) => one.witness.answer(asked(one.service), cids, pins));
-        return peerAnswersOf(pins, await Promise.all(answers), services.length - 1);
+        const counts = { others: services.length - 1, linked: linked.length };
+        return peerAnswersOf(pins, await Promise.all(answers), counts);
       },
       onWork: () => undefined,
       onRemoved: ({ cid }) => void removed.push(cid),

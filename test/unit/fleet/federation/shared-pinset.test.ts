@@ -73,6 +73,27 @@ test('a new leader keeps a pin of which the running services have never heard', 
   expect([ours(), services[1].get(cidOf(0))?.cid]).toEqual([[cidOf(0)], cidOf(0)]);
 });
 
+test('a forgotten pin waits for silent members, but not for those that are gone', async () => {
+  const { services, world, first, cids, ours, round } = await setUp(1);
+  for (const service of services) service.kill();
+  world.away.add(services[1]);
+  world.silent.add(services[2]);
+  expect([(await round()).lacking, services[0].get(first)]).toEqual([1, null]);
+  world.away.add(services[2]);
+  expect([(await round()).lacking, services[0].get(first)?.cid]).toEqual([0, first]);
+  expect(ours()).toEqual(cids);
+});
+
+test('an unpin waits while most members are gone, and is followed when they return', async () => {
+  const { services, world, first, cids, ours, round, settle } = await setUp(1);
+  services[0].unpin(first);
+  world.away = new Set([services[1], services[2]]);
+  expect([(await round()).lacking, services[0].get(first), ours()]).toEqual([1, null, cids]);
+  world.away.clear();
+  await settle();
+  expect(ours()).toEqual([]);
+});
+
 test('a service that restarts during a round gives no evidence', async () => {
   const { services, world, first, cids, ours, round, spread } = await setUp(2);
   services[0].unpin(first);

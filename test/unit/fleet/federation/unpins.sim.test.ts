@@ -38,7 +38,7 @@ async function runHistory(number: number, plants: Plants = {}) {
   async function step(): Promise<void> {
     const cid = prng.pick(cids);
     const service = prng.pick(services);
-    const kind = prng.int(39);
+    const kind = prng.int(40);
     // The mirror's writes may fall into one second.
     world.tickMs = prng.chance(0.5) ? 0 : 1000;
     if (kind < 3) {
@@ -62,6 +62,7 @@ async function runHistory(number: number, plants: Plants = {}) {
     else if (kind < 18) service.hear(prng.pick(services), 1 + prng.int(4));
     else if (kind < 21) fleet.spread();
     else if (kind < 26) await fleet.witnessPass(prng.int(3));
+    else if (kind === 39) world.away = new Set(services.filter(() => prng.chance(0.4)));
     else {
       world.losesRows = kind < 28;
       await fleet.round();
@@ -82,6 +83,7 @@ async function runHistory(number: number, plants: Plants = {}) {
     broken = brokenRule();
   }
   world.silent.clear();
+  world.away.clear();
   world.tickMs = 1000;
   await fleet.settle();
   const lacking = fleet.ours().filter((cid) => services[0].get(cid) === null).length;
