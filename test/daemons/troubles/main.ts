@@ -1,7 +1,7 @@
 /** Runs rows of the table on one cluster, and prints their times. Takes FOLDER SETUP ROW... */
 import { makeExternal } from './external.ts';
 import { createMachines, type Target } from './machines.ts';
-import { type Row, rows, spare } from './rows.ts';
+import { incidentsAfter, type Row, rows, spare } from './rows.ts';
 import { allWork, leader } from './verdicts.ts';
 
 export type Setup = 'managed' | 'external' | 'one-kubo';
@@ -26,7 +26,7 @@ report('all work');
 for (const row of chosen as Row[]) {
   await rows[row]({ machines, operator, targets });
   report(`${row} is over`);
-  await allWork(machines);
+  await allWork(machines, incidentsAfter[row]);
   report('all work');
 }
 process.exit(0);

@@ -239,6 +239,7 @@ async function rollsOut(
   types: RegExp,
   change: () => Promise<unknown>,
   names: readonly string[] = scene.machines.running(),
+  codes: readonly string[] = [],
 ): Promise<void> {
   const all = names.flatMap(daemonsOf).filter(({ type }) => types.test(type));
   const pids = await Promise.all(all.map((target) => pidOf(scene, target)));
@@ -246,11 +247,14 @@ async function rollsOut(
     await change();
     for (const [i, target] of all.entries()) await isReplaced(scene, target, pids[i] ?? 0);
   };
-  await costsNothing(scene.machines, work, names);
+  await costsNothing(scene.machines, work, names, codes);
 }
 
 const joined = (scene: Scene) =>
   rollsOut(scene, /cluster/, async () => scene.machines.start(spare));
+
+/** The daemons of a removed member still have the fleet's keys. */
+const afterRemoval = ['keys-exposed'];
 
 /** Stops the agent of a worker, and removes it from the cluster. */
 async function forget(scene: Scene): Promise<void> {
@@ -267,14 +271,14 @@ async function memberReplaced(scene: Scene): Promise<void> {
   const worksSoon = (target: Target) =>
     inTime(target, () => eventually(async () => assert(await works(machines, target))));
   await Promise.all(daemonsOf(spare).map(worksSoon));
-  await allWork(machines);
+  await allWork(machines, afterRemoval);
   assert.equal((await machines.status(leader))?.election.term, term);
 }
 
-/** The stopped member is rightly an incident until it is forgotten. Nothing else may be. */
+/** The stopped member is rightly an incident until it is forgotten, and then its keys are. */
 async function forgotten(scene: Scene): Promise<void> {
   const others = scene.machines.running().filter((name) => name !== replaced);
-  await rollsOut(scene, /cluster/, () => forget(scene), others);
+  await rollsOut(scene, /cluster/, () => forget(scene), others, afterRemoval);
 }
 
 /** These hit managed and external daemons alike. */
@@ -301,3 +305,9 @@ export const rows = {
     rollsOut(scene, /^ipfs$/, () => command(scene, leader, 'daemon restart ipfs --all')),
 };
 export type Row = keyof typeof rows;
+
+/** The incidents that a row rightly leaves. */
+export const incidentsAfter: Partial<Record<Row, readonly string[]>> = {
+  memberReplaced: afterRemoval,
+  forgotten: afterRemoval,
+};

@@ -76,13 +76,14 @@ export const isNamed = (machines: Machines, target: Target, code: string, says =
     assert(!(await works(machines, target)), `${subject} works`);
   });
 
-/** Every daemon works, scores 100 and learns of a new pin, and no member has an incident. */
-export async function allWork(machines: Machines): Promise<void> {
+/** Every daemon works, scores 100 and learns of a new pin. Each member has just these incidents. */
+export async function allWork(machines: Machines, codes: readonly string[] = []): Promise<void> {
   const all = machines.running().flatMap(daemonsOf);
   await eventually(async () => {
     for (const name of machines.running()) {
       const { incidents, daemons } = await statusOf(machines, name);
-      assert.deepEqual(incidents, []);
+      const raised = incidents.map(({ code }) => code);
+      assert.deepEqual(raised, codes, JSON.stringify(incidents));
       for (const target of daemonsOf(name)) {
         const view = await machines.view(target);
         assert.equal(daemons[target.type]?.score, 100, JSON.stringify(view));
@@ -102,13 +103,14 @@ export async function allWork(machines: Machines): Promise<void> {
 }
 
 /**
- * Runs the work under adds. None of these members may see an election or an incident, and no add
- * may fail or get lost.
+ * Runs the work under adds. None of these members may see an election or an incident other than
+ * `codes`, which the work must leave. No add may fail or get lost.
  */
 export async function costsNothing(
   machines: Machines,
   work: () => Promise<unknown>,
   names: readonly string[] = machines.running(),
+  codes: readonly string[] = [],
 ): Promise<void> {
   const { term } = (await statusOf(machines, leader)).election;
   const added: string[] = [];
@@ -121,7 +123,7 @@ export async function costsNothing(
   };
   await Promise.all([
     work()
-      .then(() => allWork(machines))
+      .then(() => allWork(machines, codes))
       .finally(() => {
         isDone = true;
       }),
@@ -131,7 +133,7 @@ export async function costsNothing(
         const { election, incidents } = await statusOf(machines, name);
         assert.equal(election.term, term);
         assert.deepEqual(
-          incidents.filter((one) => !isOfLeaver(one)),
+          incidents.filter((one) => !isOfLeaver(one) && !codes.includes(one.code)),
           [],
         );
       }, 300),
