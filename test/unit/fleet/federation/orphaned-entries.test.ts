@@ -107,6 +107,13 @@ test.each([
   expect(await listedAt(200_000)).toEqual(how.left);
 });
 
+test("the mirror's own entry goes, although the removed pin was never shared", async () => {
+  const { world, service, listedAt } = await open(false);
+  world.row = null;
+  service.pin(cid, marked);
+  expect(await listedAt(200_000)).toEqual([]);
+});
+
 test("a user's entry stays if the removed pin was never shared", async () => {
   const { world, service, listedAt } = await open();
   world.row = null;
