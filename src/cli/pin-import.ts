@@ -1,7 +1,7 @@
 /** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
 
 import { createReadStream } from 'node:fs';
-import { systemCode } from '../base/error.ts';
+import { AgentError, systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { plural } from '../base/words.ts';
 import { peek, unpacked } from '../system/byte-streams.ts';
@@ -25,8 +25,11 @@ const tellEveryMs = 5000;
 
 const lineBytesMax = 100_000;
 const startBytes = 16 * 1024;
-/** A byte order mark, and the comments or Markdown fence above the list. */
-const preamble = /^(\xef\xbb\xbf)?(\s*(#|\/\/|```).*[\r\n])*/;
+/** A byte order mark, and the comments or Markdown fence above the list. `#,CID` is a header. */
+const preamble = /^(\xef\xbb\xbf)?(\s*(#(?! ?[,;|\t].*(cid|hash|content ?id))|\/\/|```).*[\r\n])*/i;
+/** The start of an xlsx, ods or xls file. */
+const workbook =
+  /^PK.{28,}(\[Content_Types\]\.xml|xl\/|opendocument\.spreadsheet)|^\xd0\xcf.\xe0\xa1\xb1/s;
 const lineEndsOf = (text: string): string => text.replace(/[^\r\n]/g, '');
 
 async function* withoutPreamble(text: AsyncIterable<string>): AsyncGenerator<string> {
@@ -37,9 +40,16 @@ async function* withoutPreamble(text: AsyncIterable<string>): AsyncGenerator<str
   }
 }
 
+async function* unlessWorkbook(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const { head, all } = await peek(source, 512);
+  if (!workbook.test(head.toString('latin1', 0, startBytes))) return yield* all;
+  for await (const _ of all) break; // closes the source
+  throw new AgentError('bad-request', 'the input is a workbook; save its sheet as CSV UTF-8');
+}
+
 /** Tells the format of a list of pins from its start, and reads it in bounded memory. */
 export async function* pinItems(source: AsyncIterable<Uint8Array>): AsyncGenerator<Item> {
-  const { head, all } = await peek(unpacked(source), startBytes);
+  const { head, all } = await peek(unpacked(unlessWorkbook(source)), startBytes);
   let start = '';
   for await (const chunk of withoutPreamble(asUtf8([head]))) start += chunk;
   if (isDocument(start)) return yield* documentItems(withoutPreamble(asUtf8(all)));
@@ -75,7 +85,7 @@ export async function importPins(context: Context): Promise<void> {
   if (min !== undefined && max !== undefined && min > max)
     throw new ExitError('usage', `--min ${min} is above --max ${max}`);
   const copies = min === undefined && max === undefined ? {} : { min, max };
-  const counts = { pinned: 0, skipped: 0, bad: 0 };
+  const counts = { pinned: 0, skipped: 0, bad: 0, partial: 0 };
   const errors: { line: number; detail: string }[] = [];
   const batch = new Map<string, { line: number; pin: ListedPin }>();
   const erase = io.watched ? '\r\x1b[K' : '';
@@ -83,9 +93,12 @@ export async function importPins(context: Context): Promise<void> {
   let isEmpty = true;
   let toldMs = performance.now();
 
+  const tell = (line: number, text: string): void =>
+    io.err(`${erase}bellwether: line ${line}: ${clean(text)}\n`);
+
   function refuse(line: number, detail: string): void {
     if (counts.bad++ < badKeptMax) errors.push({ line, detail });
-    io.err(`${erase}bellwether: line ${line}: ${clean(detail)}\n`);
+    tell(line, detail);
   }
 
   async function send(): Promise<void> {
@@ -106,10 +119,17 @@ export async function importPins(context: Context): Promise<void> {
   function read(item: Item): ListedPin | null {
     isEmpty &&= 'pin' in item && item.pin === 'blank';
     if ('error' in item) refuse(item.line, item.error);
-    else if ('note' in item) io.err(`${erase}bellwether: line ${item.line}: ${clean(item.note)}\n`);
+    else if ('note' in item) tell(item.line, item.note);
     else if (item.pin === 'skipped') counts.skipped += 1;
-    else if (item.pin !== 'blank') return item.pin;
+    else if (item.pin !== 'blank') return withoutLeftOut(item.line, item.pin);
     return null;
+  }
+
+  function withoutLeftOut(line: number, { leftOut, ...pin }: ListedPin): ListedPin {
+    if (leftOut === undefined) return pin;
+    counts.partial += 1;
+    tell(line, `${pin.cid} is imported without ${leftOut.join(' and ')}`);
+    return pin;
   }
 
   try {
@@ -146,10 +166,12 @@ export async function importPins(context: Context): Promise<void> {
   io.err(erase);
   if (isEmpty && options.fromKubo !== true)
     throw new ExitError('usage', 'the input has no pins; did the command that writes it fail?');
-  const { pinned, skipped, bad } = counts;
+  const { pinned, skipped, bad, partial } = counts;
+  const lacking = partial === 0 ? '' : ` (${partial} without a name or label)`;
   print(
     { ...counts, errors },
-    () => `${plural(pinned, 'pin')} imported, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
+    () =>
+      `${plural(pinned, 'pin')} imported${lacking}, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
   );
   if (bad > 0)
     throw new ExitError('failure', `${plural(bad, 'line was', 'lines were')} not imported`);

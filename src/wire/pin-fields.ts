@@ -6,15 +6,17 @@ import { prefixOf } from './reserved-keys.ts';
 
 /** Three thousand years; far beyond them there are no dates. */
 const expiresInMsMax = 1e14;
-const labelsMax = 64;
 const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
+
+/** The most labels of a pin, and the most characters of each text. */
+export const pinLimits = { name: 512, labels: 64, labelKey: 63, labelValue: 255 } as const;
 
 /** A CID in any form that `cidOf` takes; a gateway URL can be long. */
 export const cidField = z.string().min(1).max(2048);
 
 export const pinName = z
   .string()
-  .max(512)
+  .max(pinLimits.name)
   .refine(
     (name) => !isPackPin({ name }),
     `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
@@ -35,8 +37,11 @@ export const pinFieldsSchema = z.strictObject({
   /** In place of `max`: a copy on every node that may hold it. */
   everywhere: z.boolean().optional(),
   labels: z
-    .record(z.string().max(63), z.string().max(255))
-    .refine((labels) => Object.keys(labels).length <= labelsMax, `It takes ${labelsMax} at most`)
+    .record(z.string().max(pinLimits.labelKey), z.string().max(pinLimits.labelValue))
+    .refine(
+      (labels) => Object.keys(labels).length <= pinLimits.labels,
+      `It takes ${pinLimits.labels} at most`,
+    )
     .optional(),
   /** RFC 3339; null for a pin that never expires. */
   expiresAt: z.iso.datetime({ offset: true, error: takesTime }).nullable().optional(),

@@ -14,15 +14,14 @@ import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { briefly } from '../../wire/decode-checked.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
+import { type Details, detailsOf, flattenedAdvice, isFlattened, isObject } from './details.ts';
 
-/** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */
-export interface ListedPin {
+/** Without `leftOut`, an item of `POST /v1/pins/batch`. An existing pin keeps its other fields. */
+export interface ListedPin extends Details {
   readonly cid: string;
-  readonly name?: string | undefined;
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   readonly on?: string[] | undefined;
-  readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly expiresAt?: string | undefined;
 }
 
@@ -39,15 +38,12 @@ const shardedRootTypes: readonly unknown[] = ['meta-pin', 4];
 const factor = z.int().min(everywhere).max(copiesMax).nullish();
 const clusterPin = z.object({
   cid: z.union([z.string(), z.object({ '/': z.string() }).transform((link) => link['/'])]),
-  name: z.string().max(512).nullish(),
+  name: z.unknown().optional(),
   replication_factor_min: factor,
   replication_factor_max: factor,
   /** Only in lists of `pin export`. */
   on: ruleSchema.optional(),
-  metadata: z
-    .record(z.string().max(63), z.string().max(255))
-    .refine((labels) => Object.keys(labels).length <= 64, 'at most 64 keys fit')
-    .nullish(),
+  metadata: z.unknown().optional(),
   expire_at: z.iso.datetime({ offset: true }).nullish(),
   mode: z.string().nullish(),
   type: z.union([z.string(), z.int()]).nullish(),
@@ -60,7 +56,7 @@ const kuboPin = z.object({
 const pinataPin = z.object({
   ipfs_pin_hash: z.string(),
   date_unpinned: z.string().nullish(),
-  metadata: z.object({ name: z.unknown(), keyvalues: z.unknown() }).partial().nullish(),
+  metadata: z.unknown().optional(),
 });
 
 /** A list can have a bad item every three bytes, and a stack trace would be most of its cost. */
@@ -89,8 +85,7 @@ function kuboLine(cid: string, type: string, name: string): PinLine {
     throw refuse(
       `after the CID comes recursive, direct or indirect, not ${JSON.stringify(type.slice(0, 40))}`,
     );
-  if (name.length > 512) throw refuse('the name is longer than 512 characters');
-  return { cid, name: name || undefined };
+  return { cid, ...detailsOf({ name }) };
 }
 
 function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
@@ -106,14 +101,14 @@ function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
   if (expiresAt !== undefined && Date.parse(expiresAt) <= nowMs) return 'skipped';
   // The root of a sharded file is listed as direct, because its shards pin the blocks.
   const mode = (!shardedRootTypes.includes(pin.type) && pin.mode) || 'recursive';
-  if (kuboLine(pin.cid, mode, pin.name ?? '') === 'skipped') return 'skipped';
+  const details = detailsOf({ name: pin.name, labels: metadata });
+  if (kuboLine(pin.cid, mode, details.name ?? '') === 'skipped') return 'skipped';
   return {
     cid: pin.cid,
-    name: pin.name || undefined,
+    ...details,
     min: min && min !== everywhere ? min : undefined,
     max: max === everywhere ? copiesMax : max || undefined,
     ...(pin.on && { on: pin.on }),
-    labels: metadata && Object.keys(metadata).length > 0 ? metadata : undefined,
     expiresAt,
   };
 }
@@ -126,9 +121,9 @@ function checked<T>(schema: z.ZodType<T>, value: unknown): T {
 
 /** Reads one JSON value. Throws `bad-request` with the reason. */
 export function readPinValue(value: unknown, nowMs: number): PinLine {
+  if (isFlattened(value)) throw refuse(`it was ${flattenedAdvice}`);
   if (typeof value === 'string') return kuboLine(value.trim(), 'recursive', '');
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw refuse('it is neither a CID nor an object with one');
+  if (!isObject(value)) throw refuse('it is neither a CID nor an object with one');
   if ('Keys' in value) throw refuse('this is a whole list; import it as a file of its own');
   if ('Cid' in value && typeof value.Cid === 'string') {
     const { Cid, Type, Name } = checked(kuboPin, value);
@@ -136,7 +131,8 @@ export function readPinValue(value: unknown, nowMs: number): PinLine {
   }
   if ('ipfs_pin_hash' in value) {
     const { ipfs_pin_hash: cid, date_unpinned: end, metadata } = checked(pinataPin, value);
-    return end ? 'skipped' : readPinValue({ ...metadata, cid }, nowMs);
+    const details = isObject(metadata) ? { name: metadata.name, metadata: metadata.keyvalues } : {};
+    return end ? 'skipped' : readPinValue({ metadata, ...details, cid }, nowMs);
   }
   if ('requestid' in value && 'pin' in value) return readPinValue(value.pin, nowMs);
   const named = withUsualNames(value);
@@ -144,31 +140,40 @@ export function readPinValue(value: unknown, nowMs: number): PinLine {
     const fields = Object.keys(value).slice(0, 8).join(', ').slice(0, 300);
     throw refuse(`it has no field cid, only ${fields || '{}'}`);
   }
+  if (isFlattened(named.cid)) throw refuse(`its CID was ${flattenedAdvice}`);
   return clusterLine(checked(clusterPin, inClusterTerms(named)), nowMs);
 }
 
-/** Other programs write `CID` and `Name`, or call the CID of an upload its `root`. */
-function withUsualNames(value: object): Record<string, unknown> {
-  const fields = Object.entries(value);
-  const fieldOf = (name: string): unknown =>
-    fields.find(([key]) => key.toLowerCase() === name)?.[1];
-  const cid = fieldOf('cid') ?? fieldOf('root') ?? fieldOf('hash');
-  return { name: fieldOf('name'), ...(cid !== undefined && { cid }), ...value };
+const cidKeys = [/^cid$/i, /^(root|content|ipfs)_?cid$/i, /^root$/i, /^(ipfs_?)?hash$/i];
+const nameKeys = [/^name$/i, /^(file|pin)_?name$/i];
+
+/** Whether the object has a field that `readPinValue` would take its CID from. */
+export const hasCidField = (value: unknown): boolean =>
+  isObject(value) &&
+  Object.keys(value).some(
+    (key) => key === 'ipfs_pin_hash' || key === 'requestid' || cidKeys.some((one) => one.test(key)),
+  );
+
+/** Other programs write `CID` and `fileName`, or call the CID of an upload its `root`. */
+function withUsualNames(value: Record<string, unknown>): Record<string, unknown> {
+  const fields = Object.entries(value).filter(([, each]) => each != null && each !== '');
+  const firstOf = (keys: readonly RegExp[]): unknown =>
+    keys.map((one) => fields.find(([key]) => one.test(key))).find(Boolean)?.[1];
+  // NFT.Storage has the name and the labels in the request that made the pin.
+  const { name, meta } = isObject(value.pin) ? value.pin : value;
+  const cid = value.cid ?? firstOf(cidKeys);
+  return { meta, ...value, name: firstOf(nameKeys) ?? name, ...(cid !== undefined && { cid }) };
 }
 
 /** Renames the fields that other services, and `pin ls --json`, have for the same things. */
 function inClusterTerms(value: Record<string, unknown>): object {
-  const { given, min, max, expiresAt, labels = value.meta ?? value.keyvalues } = value;
-  const asText = ([key, each]: [string, unknown]) => [
-    key,
-    typeof each === 'string' ? each : JSON.stringify(each),
-  ];
+  const { given, min, max, expiresAt } = value;
   return {
     replication_factor_min: min,
     replication_factor_max: max,
     expire_at: expiresAt,
-    metadata: labels ? Object.fromEntries(Object.entries(labels).map(asText)) : null,
     ...value,
+    metadata: value.metadata ?? value.labels ?? value.meta ?? value.keyvalues,
     cid: given ?? value.cid ?? value['/'],
   };
 }
@@ -197,6 +202,7 @@ export function readPinLine(line: string, nowMs: number): PinLine {
     .replace(/^(["'])([^"']*)\1[,;]?$/, '$2');
   if (text === '' || text.startsWith('#')) return 'blank';
   if (/^[[{]/.test(text)) return readPinValue(jsonOf(text), nowMs);
+  if (isFlattened(text)) return readPinValue(text, nowMs);
   const ctl = ctlLine.exec(text.replaceAll('\u00a0', ' '));
   if (ctl !== null) return readCtlLine(ctl);
   if (/^"?\w{40,}"?[,;]/.test(text))

@@ -10,7 +10,7 @@ const delimiters = [',', ';', '\t', '|'];
 const titleLinesMax = 20;
 const rowBytesMax = 100_000;
 
-/** The field of ipfs-cluster's JSON that a column fills, by the letters of its title. */
+/** The field that a column fills, by the letters of its title. Most are ipfs-cluster's. */
 const columns: Readonly<Record<string, RegExp>> = {
   cid: /^(root|content|ipfs|ipfspin|pin)?(cid|hash)s?$|^contentid(entifier)?(cid)?$/,
   name: /^(pin|file)?name$/,
@@ -18,6 +18,7 @@ const columns: Readonly<Record<string, RegExp>> = {
   replication_factor_max: /^(replication(factor)?)?max$/,
   expire_at: /^expires?(at)?$/,
   mode: /^mode$/,
+  unpinned: /^(dateunpinned|unpinned(at|on|date))$/,
 };
 
 function fieldOf(title: string): string | undefined {
@@ -99,7 +100,8 @@ function readRow(fields: readonly (string | undefined)[], row: readonly string[]
     if (field.startsWith('replication')) pin[field] = copiesIn(cell, field.slice(-3));
     else pin[field] = field === 'expire_at' ? timeIn(cell) : cell;
   }
-  return readPinValue(pin, Date.now());
+  const wasUnpinned = /\d/.test(String(pin.unpinned ?? ''));
+  return wasUnpinned ? 'skipped' : readPinValue(pin, Date.now());
 }
 
 /** `text` is UTF-8 with one character for each byte. */

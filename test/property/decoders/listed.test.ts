@@ -35,6 +35,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'node/trust/identity-clash.ts': 'readClashMark',
   'node/trust/succession.ts': 'followStatement',
   'catalog/dump.ts': 'restoreCatalog',
+  'cli/pin-lists/details.ts': 'readPinLine',
   'cli/pin-lists/entry.ts': 'readPinLine',
   'cli/pin-lists/document.ts': 'readPinList',
   'content/formats/car-sections.ts': 'readCar',

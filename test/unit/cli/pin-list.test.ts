@@ -76,12 +76,15 @@ test.each([
   [`${cid} direct`, 'direct pin'],
   [exported({ mode: 'direct' }), 'direct pin'],
   [exported({}).slice(0, -5), 'not valid JSON'],
-  [exported({ metadata: { long: 'x'.repeat(256) } }), 'metadata'],
+  [`"@{id=1; cid=${cid}}"`, 'use ConvertTo-Json -Depth'],
+  [`{"root":"@{/=${cid}}"}`, 'use ConvertTo-Json -Depth'],
+  ['{"requestid":"1","pin":"@{cid=x}"}', 'use ConvertTo-Json -Depth'],
 ])('%s is refused', (line, why) => {
   expect(() => readPinLine(line, nowMs)).toThrow(why);
 });
 
 const name = 'Zoë, "2"';
+const isNoColumnNote = ({ note }: { note?: string }) => note !== 'these columns are not read: #';
 const itemsOf = (bytes: Buffer) =>
   Readable.from(pinItems(Readable.from([...bytes].map((byte) => Buffer.of(byte))))).toArray();
 const pinsOf = async (bytes: Buffer) =>
@@ -94,6 +97,12 @@ test.each([
   ['Pinata', JSON.stringify({ count: 1, rows: [{ ipfs_pin_hash: cid, metadata: { name } }] })],
   ["Pinata's files", JSON.stringify({ data: { files: [{ cid, name }] } })],
   ['a pinning service', JSON.stringify({ results: [{ requestid: '1', pin: { cid, name } }] })],
+  ["Pinata's SDK", JSON.stringify({ files: [{ id: '1', cid, name }], next_page_token: null })],
+  ['Lighthouse', JSON.stringify({ fileList: [{ fileName: name, cid }], totalFiles: 1 })],
+  ['NFT.Storage', JSON.stringify({ ok: true, value: [{ cid, pin: { name }, files: [] }] })],
+  ['PowerShell 5.1', JSON.stringify({ value: [{ cid, name }], Count: 1 }, null, 4)],
+  ['an unknown service', JSON.stringify({ tags: [{ a: 1 }], a: { uploads: [{ cid, name }] } })],
+  ['a numbered table', `# pins\n#,Name,CID\n1,"Zoë, ""2""",${cid}\n`],
   ['a commented file', `# pins\n[\n \n${JSON.stringify({ cid, name })}]`],
   ['a table', `cid,name\n${cid},"Zoë, ""2"""\n`],
   ['a spreadsheet', `Our pins;\n;\n"Name"; CID\n"Zoë, ""2""";${cid}\n;\n`],
@@ -101,8 +110,8 @@ test.each([
   const windows = `\ufeff${text.replaceAll('\n', '\r\n')}`;
   const forms = [text, windows].map((each) => Buffer.from(each));
   for (const bytes of [...forms, Buffer.from(windows, 'utf16le'), gzipSync(text)])
-    expect(await pinsOf(bytes)).toEqual([{ cid, name }]);
-  expect(await pinsOf(Buffer.from(text, 'latin1'))).toMatchObject([
+    expect((await pinsOf(bytes)).filter(isNoColumnNote)).toEqual([{ cid, name }]);
+  expect((await pinsOf(Buffer.from(text, 'latin1'))).filter(isNoColumnNote)).toMatchObject([
     { error: expect.stringContaining('not UTF-8') },
   ]);
 });
@@ -115,6 +124,12 @@ test.each([
     `{"data":{"files":["${cid}"],"next_page_token":"a"}}`,
     { note: expect.stringContaining('next') },
   ],
+  [
+    `{"results":[{"root":{"/":"${cid}"}}],"cursor":"abc"}`,
+    { note: expect.stringContaining('next') },
+  ],
+  [`{"data":{"fileList":["${cid}"],"totalFiles":3}}`, { note: expect.stringContaining('1 of 3') }],
+  [`{"items":[{"cid":"${cid}"},{"id":2}]}`, { error: 'item 2: it has no field cid, only id' }],
   [`{"count":9,"rows":["${cid}"]}`, { note: expect.stringContaining('1 of 9 pins') }],
   [`cid,name\n${cid}\n${cid},a,b`, { line: 3, error: expect.stringContaining('more cells') }],
 ])('%j keeps its first pin, and says what is wrong', async (text, fault) => {
@@ -152,10 +167,16 @@ test.each([
   ['an empty field pins', JSON.stringify({ cid, name: 'x', pins: [] })],
   ['states in a field pins', JSON.stringify({ cid, name: 'x', pins: [{ status: 'Pinned' }] })],
   ['states before the CID', JSON.stringify({ pins: [{ status: 'Pinned' }], cid, name: 'x' })],
+  [
+    'shards before the root',
+    JSON.stringify({ shards: [{ '/': 'bafkqaaa' }], root: cid, name: 'x' }),
+  ],
+  ['files before the CID', JSON.stringify({ files: [{ cid: 'bafkqaaa' }], cid, name: 'x' })],
+  ['an unpinned row', `cid,name,date_unpinned\n${cid},x,null\nbafkqaaa,y,2024-01-01`],
   ['files with CIDs of their own', JSON.stringify({ cid, name: 'x', rows: [{ cid: 'bafkqaaa' }] })],
 ])('a list with %s gives its pin', async (_, text) => {
   const items = await pinsOf(Buffer.from(text, 'latin1'));
-  expect(items.filter((item) => !item.note)).toEqual([{ cid, name: 'x' }]);
+  expect(items.filter((item) => !item.note && item !== 'skipped')).toEqual([{ cid, name: 'x' }]);
 });
 
 test('a CID may have a path, which the agent resolves', async () => {
@@ -173,4 +194,45 @@ test('the bad items at the start of a list are reported in their order', async (
   const errors = [1, 2].map((item) => ({ error: expect.stringContaining(`item ${item}: `) }));
   expect(await pinsOf(Buffer.from(`{"pins":[1,2,"${cid}"]}`))).toMatchObject([...errors, { cid }]);
   expect(await pinsOf(Buffer.from('{"pins":[1,2]}'))).toMatchObject(errors);
+});
+
+test('each list of a document is read, and the unusual one is named', async () => {
+  const text = JSON.stringify({ pins: [cid], failed: [{ cid: 'bafkqaaa' }] });
+  const note = expect.stringMatching(/several lists.* failed$/);
+  expect(await pinsOf(Buffer.from(text))).toMatchObject([{ cid }, { cid: 'bafkqaaa' }, { note }]);
+});
+
+test('a list in an unknown field may be of any size', async () => {
+  const text = JSON.stringify({ uploads: Array(3000).fill({ cid, name: 'n'.repeat(400) }) });
+  const items = await Readable.from(pinItems(Readable.from([Buffer.from(text)]))).toArray();
+  expect(items.map(({ pin }) => pin?.cid)).toEqual(Array(3000).fill(cid));
+});
+
+const depth = expect.stringContaining('ConvertTo-Json -Depth');
+
+test.each([
+  [{ cid, keyvalues: '@{env=prod}' }, { leftOut: [depth] }],
+  [{ ipfs_pin_hash: cid, metadata: '@{name=a; keyvalues=}' }, { leftOut: [depth] }],
+  [
+    { ipfs_pin_hash: cid, metadata: { name: 'a', keyvalues: '@{env=prod}' } },
+    { name: 'a', leftOut: [depth] },
+  ],
+  [{ cid, labels: ['a', 'b'] }, { leftOut: ['its labels (no object of keys)'] }],
+  [{ cid, keyvalues: '{"env":"prod","n":2,"old":null}' }, { labels: { env: 'prod', n: '2' } }],
+  [
+    { cid, metadata: { long: 'x'.repeat(256), team: 'a' } },
+    { labels: { team: 'a' }, leftOut: ['the label "long" (longer than 255 characters)'] },
+  ],
+  [{ cid, name: 'x'.repeat(513) }, { leftOut: ['its name (longer than 512 characters)'] }],
+  [{ cid, name: 2024 }, { name: '2024' }],
+])('the details of a pin are read, or named as left out: %#', (value, details) => {
+  expect(readPinLine(JSON.stringify(value), nowMs)).toEqual({ cid, ...details });
+});
+
+test.each([
+  ['xlsx', `PK\x03\x04${'\0'.repeat(26)}[Content_Types].xml`],
+  ['ods', `PK\x03\x04${'\0'.repeat(26)}mimetypeapplication/vnd.oasis.opendocument.spreadsheet`],
+  ['xls', '\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1'],
+])('a workbook in the format %s is to be saved as CSV', async (_, start) => {
+  await expect(pinsOf(Buffer.from(start, 'latin1'))).rejects.toThrow('save its sheet as CSV');
 });
