@@ -34,6 +34,7 @@ import type { Directory } from '../replica/peer-directory.ts';
 import type { Verifier } from '../trust/verifier.ts';
 import { admitTimeoutMs, askAdmission, retryAfterMs } from './admission.ts';
 import { createJoinBlocker, hopeless } from './join-blocker.ts';
+import { type LookUp, lookUpAll, targetsOf } from './peer-names.ts';
 import type { ProposalLimiter } from './proposal-limiter.ts';
 
 const helloTimeoutMs = 3000;
@@ -58,6 +59,8 @@ export type FoundCluster = Identified & {
 };
 
 export interface MembershipDeps {
+  /** @default the system's resolver */
+  readonly lookUp?: LookUp;
   readonly config: Config;
   readonly mesh: Mesh;
   readonly directory: Directory;
@@ -301,17 +304,20 @@ export function createMembership(deps: MembershipDeps): Membership {
   }
 
   async function findCluster(peers: readonly string[], signal: AbortSignal): Promise<FoundCluster> {
-    const addresses = peers.map(multiaddrOf);
+    const configured = peers.map((label) => ({ label, address: multiaddrOf(label) }));
+    const { lookUp = lookUpAll } = deps;
     const sinceMs = clock.now().monoMs;
     let refusals = 0;
     while (!signal.aborted) {
-      const answers = await Promise.allSettled(addresses.map(greetAt));
+      const targets = (await Promise.all(configured.map((one) => targetsOf(one, lookUp)))).flat();
+      const answers = await Promise.allSettled(targets.map(({ address }) => greetAt(address)));
       const whys: string[] = [];
       for (const [i, answer] of answers.entries()) {
         if (answer.status === 'fulfilled') {
           const { clusterId = null, epoch = null } = answer.value ?? {};
           if (clusterId === null || epoch === null) {
-            whys.push(`${peers[i]} is ${answer.value ? 'in no cluster yet' : 'this node itself'}`);
+            const what = answer.value ? 'in no cluster yet' : 'this node itself';
+            whys.push(`${targets[i]?.label} is ${what}`);
             continue;
           }
           joinBlocker.over();

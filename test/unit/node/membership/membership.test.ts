@@ -65,6 +65,7 @@ async function setUp(
     config: { nodeId: 'self', workersMayLead: true, data: '/data' } as Config,
     mesh,
     directory,
+    lookUp: async (name) => (name === 'all' ? ['10.0.0.1', '10.0.0.2', 'fd00::3'] : []),
     clock: {
       now: () => ({ monoMs: options.monoMs?.() ?? 5, skippedMs: 0 }),
       wallMs: () => 5,
@@ -296,6 +297,21 @@ describe('looking for a cluster', () => {
       clusterId,
       epoch,
     });
+  });
+
+  test('every address of a name is dialled, although the first is its own', async () => {
+    const dialled: string[] = [];
+    const { membership } = await setUp({
+      cluster: { clusterId: null, epoch: null },
+      dial: async (address) => {
+        dialled.push(address);
+        if (address.includes('10.0.0.1')) throw new AgentError('conflict', 'this node itself');
+        return 'other';
+      },
+      answer: async () => helloOf('other'),
+    });
+    expect(await membership.findCluster(['all:1'], signal)).toMatchObject({ clusterId, epoch });
+    expect(dialled).toEqual(['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1', '/ip6/fd00::3/tcp/1']);
   });
 
   test('trouble that lasts is told, with everybody who was asked', async () => {
