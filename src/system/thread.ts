@@ -6,6 +6,7 @@ import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { AgentError, errorText } from '../base/error.ts';
 import type { Functions } from './call-protocol.ts';
 import { type Caller, createCaller } from './caller.ts';
+import { leaveDeletedFolder } from './working-folder.ts';
 
 export interface ThreadOptions {
   /** For error messages. */
@@ -22,6 +23,7 @@ export interface Thread<F extends Functions<F>> extends Omit<Caller<F>, 'receive
 
 export function startThread<F extends Functions<F>>(options: ThreadOptions): Thread<F> {
   const { name, pendingMax } = options;
+  leaveDeletedFolder();
   const worker = new Worker(options.file, options.worker);
   const { receive, fail, ...calls } = createCaller<F>({
     name,

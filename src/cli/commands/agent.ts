@@ -21,6 +21,7 @@ import { trialVariable } from '../../operations/update/state.ts';
 import { fileStamp } from '../../system/file-stamp.ts';
 import { optimizeOnlyHotCode } from '../../system/heap-flags.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
+import { leaveDeletedFolder } from '../../system/working-folder.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
@@ -125,14 +126,15 @@ function startAnew(words: readonly string[], io: Io, starts: number): number {
   return exitCodes.ok;
 }
 
+/** The command line with these options, and with absolute paths. */
+const wordsOf = (options: Options): string[] => [
+  ...agentArguments({ options }),
+  ...(options.parentPipe === true ? ['--parent-pipe'] : []),
+];
+
 /** The command line for a restart. An agent that was started by `join` restarts as `agent`. */
-export function startAgainBy(words: readonly string[], options: Options): string[] {
-  if (words[0] !== 'join') return [...words];
-  return [
-    ...agentArguments({ options }),
-    ...(options.parentPipe === true ? ['--parent-pipe'] : []),
-  ];
-}
+export const startAgainBy = (words: readonly string[], options: Options): string[] =>
+  words[0] === 'join' ? wordsOf(options) : [...words];
 
 /** The exit code for the error decides whether systemd restarts the agent. */
 const startsAgain = (error: unknown): boolean =>
@@ -225,6 +227,7 @@ function configFileOf(first: AgentStart, options: Options, io: Io): ConfigFile |
 
 async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise<number> {
   const { config } = start;
+  const wordsFromAnywhere = wordsOf({ ...options, data: config.data });
   const tls = await loadTls(config.http.tls);
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
@@ -271,7 +274,9 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) throw end.thrown;
-  const words = startAgainBy(process.argv.slice(2), options);
+  const words = leaveDeletedFolder()
+    ? wordsFromAnywhere
+    : startAgainBy(process.argv.slice(2), options);
   if (end.newEpoch) return beginEpoch(config.data, end.newEpoch, words, io);
   if (end.update && !update.isCancelled()) become(thisProgram, words, { [trialVariable]: 'watch' });
   if (end.starts !== undefined && hooks.storeReturn?.follows())

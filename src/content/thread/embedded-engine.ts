@@ -18,6 +18,7 @@ import { createCallServer } from '../../system/call-server.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
 import { setHeapFlag } from '../../system/heap-flags.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
+import { leaveDeletedFolder } from '../../system/working-folder.ts';
 import type {
   AddEntry,
   ContentEngine,
@@ -131,6 +132,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
   // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
   setHeapFlag('--external-memory-accounted-in-global-limit');
   setHeapFlag(`--initial-heap-size=${heapMbFirst}`);
+  leaveDeletedFolder();
   const worker = new Worker(workerFile('content-worker', import.meta.url), {
     workerData: options,
     name: 'content',
