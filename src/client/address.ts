@@ -32,9 +32,14 @@ export interface Address {
   close(): void;
 }
 
-export function originOf(text: string): string {
+/** These are the agent's own paths, which people copy with its address. */
+const ownPath = /^\/(status|metrics|pinning|v1(\/.*)?)$/;
+
+/** The URL without a final slash. A path is the prefix under which a proxy serves the agent. */
+export function baseUrlOf(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null;
-  if (url !== null && ['http:', 'https:'].includes(url.protocol)) return url.origin;
+  if (url !== null && ['http:', 'https:'].includes(url.protocol))
+    return url.origin + url.pathname.replace(/\/+$/, '').replace(ownPath, '');
   throw invalid(`urls: got '${text}'. It takes a URL such as http://127.0.0.1:9099`);
 }
 
@@ -55,8 +60,9 @@ function writeBody(sent: ClientRequest, body: Bytes | null, onFailure: (thrown: 
 }
 
 export function createAddress(own: AddressOptions, shared: ClientOptions): Address {
-  const url = originOf(own.url);
-  const { protocol } = new URL(url);
+  const url = baseUrlOf(own.url);
+  const { protocol, origin } = new URL(url);
+  const prefix = url.slice(origin.length);
   const isTls = protocol === 'https:';
   const token = (own.token === undefined ? shared.token : own.token)?.trim();
   const authorization = token ? { authorization: `Bearer ${token}` } : {};
@@ -78,7 +84,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
       // A kept connection may have died unnoticed. Nobody could tell whether the request arrived.
       agent: isSentOnce(asked) ? single : kept,
       method: asked.operation.method,
-      path: asked.path,
+      path: prefix + asked.path,
       // With `close`, an agent that refuses an upload would hang up before its answer is read.
       headers: { connection: 'keep-alive', ...authorization, ...asked.headers },
     });
@@ -122,7 +128,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   function probeNow(path: string, limitMs: number): Promise<ProbeResult> {
     const signal = AbortSignal.timeout(limitMs);
     return new Promise((resolve) =>
-      request(url, { agent: single, path, headers: authorization, signal })
+      request(url, { agent: single, path: prefix + path, headers: authorization, signal })
         .on('error', () => resolve(signal.aborted ? 'silent' : 'failed'))
         .once('response', (message) => {
           message.destroy();

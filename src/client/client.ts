@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Address, createAddress, originOf } from './address.ts';
+import { type Address, baseUrlOf, createAddress } from './address.ts';
 import type { CallOptions, Client, ClientOptions, Download } from './api.ts';
 import { ClientError, invalid } from './error.ts';
 import { createFailover, type Failover } from './failover.ts';
@@ -77,7 +77,7 @@ export function createClient(settings: ClientOptions): Client {
   );
 
   function failoverAt(url: string) {
-    const found = alone.get(originOf(url));
+    const found = alone.get(baseUrlOf(url));
     if (found) return found;
     throw invalid(`${url} is none of this client's addresses: ${[...alone.keys()].join(', ')}`);
   }

@@ -92,9 +92,24 @@ function problemIn(path: string, status: number, text: string): Problem | null {
   return { type: 'about:blank', title: code, status, ...given, code, detail };
 }
 
+/** What a reverse proxy means by a status that comes without an agent's problem document. */
+const proxyReasons: Readonly<Record<number, string>> = {
+  401: 'asks for a login of its own',
+  403: 'forbids this request',
+  413: "refuses a body of this size; raise its limit, such as nginx's client_max_body_size",
+  429: 'limits the rate of requests',
+  502: 'gets no answer from the agent',
+  503: 'has no agent that is ready',
+  504: "has stopped waiting for the agent; raise its limit, such as nginx's proxy_read_timeout",
+};
+
 export function notAnAgent(url: string, status: number, text: string): ClientError {
   const line = text.split('\n')[0]?.slice(0, 200) ?? '';
-  const message = `what answers at ${url} is no agent: HTTP ${status} ${line}`.trimEnd();
+  const reason = proxyReasons[status];
+  const message =
+    reason === undefined
+      ? `what answers at ${url} is no agent: HTTP ${status} ${line}`.trimEnd()
+      : `HTTP ${status} from a proxy or another server at ${url}: it ${reason}`;
   return new ClientError('unavailable', message, { reason: 'not-an-agent', url, status });
 }
 

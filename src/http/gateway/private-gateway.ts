@@ -11,7 +11,7 @@ import type { Exchange } from '../server/route.ts';
 import type { GatewayQuery } from './formats.ts';
 import { createGateway, namesOf, sandbox, startOf } from './gateway.ts';
 import { createPageGrants } from './page-grants.ts';
-import { type Mount, partsOf, urlPathOf } from './response.ts';
+import { apiLocationOf, type Mount, partsOf, urlPathOf } from './response.ts';
 
 /** Private, because a shared cache would serve it without the token. */
 const immutable = 'private, max-age=29030400, immutable';
@@ -35,7 +35,8 @@ function redirect(asked: PrivateRequest, prefix: string): unknown {
   const url = urlPathOf(prefix, asked.path ? asked.path.split('/') : []);
   const { path, search } = partsOf(asked);
   const slash = asked.path === '' && path.endsWith('/') ? '/' : '';
-  return asked.reply.header('cache-control', 'no-store').redirect(url + slash + search, 302);
+  const location = apiLocationOf(asked, url + slash + search);
+  return asked.reply.header('cache-control', 'no-store').redirect(location, 302);
 }
 
 export function createPrivateGateway(
@@ -65,6 +66,7 @@ export function createPrivateGateway(
     const mount: Mount = {
       contentPath,
       prefix: grant === undefined ? contentPath : `/view/${grant}/${start}`,
+      isOnApi: true,
       cacheControl: immutable,
       pageCacheControl: 'private, max-age=604800',
       isLenient: true,

@@ -1,10 +1,12 @@
 /** What all responses of the gateways share: the resolved request, and its caching headers. */
+
 import type { CID } from 'multiformats/cid';
 import type { PathWalk } from '../../content/formats/resolve-path.ts';
 import type { SiteHeaders } from '../../content/formats/site/headers-file.ts';
 import type { Redirect } from '../../content/formats/site/redirects-file.ts';
 import type { Blocks, OpenBlocks } from '../../pins/blocks.ts';
 import { isNotModified } from '../server/read-conditions.ts';
+import { forwardingHeaderIn } from '../server/read-token.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
 import type { Compressor } from './compression.ts';
@@ -18,6 +20,8 @@ export interface Mount {
   readonly title?: string;
   /** What precedes the content's paths in a URL. Empty if it has an origin of its own. */
   readonly prefix: string;
+  /** It is served on the API's port, and not by the public gateway. */
+  readonly isOnApi?: boolean;
   readonly cacheControl: string;
   /** That of generated pages, which a later release may write differently. */
   readonly pageCacheControl: string;
@@ -69,13 +73,25 @@ export function partsOf({ request }: Exchange): { path: string; search: string }
   return { path, search };
 }
 
+/**
+ * The `Location` of a path on the API's port. Behind a proxy it is relative, because the proxy may
+ * serve the agent under a prefix.
+ */
+export function apiLocationOf(exchange: Exchange, path: string): string {
+  const { headers, raw } = exchange.request;
+  if (forwardingHeaderIn(headers) === undefined && raw.httpVersion !== '1.0') return path;
+  const depth = partsOf(exchange).path.split('/').length - 2;
+  return `./${'../'.repeat(depth)}${path.slice(1)}`;
+}
+
 /** Relative links need the final slash. Returns null if the URL has it. */
 export function redirectToSlash(found: Found): unknown {
   const { path, search } = partsOf(found);
   if (path.endsWith('/')) return null;
   const { reply, mount, names } = found;
   reply.header('cache-control', mount.pageCacheControl);
-  return reply.redirect(`${urlPathOf(mount.prefix, names)}/${search}`, 301);
+  const folder = `${urlPathOf(mount.prefix, names)}/${search}`;
+  return reply.redirect(mount.isOnApi ? apiLocationOf(found, folder) : folder, 301);
 }
 
 /** Sends a 304 if the client has this version, or what `send` makes. Throws 412 for `If-Match`. */

@@ -46,7 +46,11 @@ export function createGatewayRoutes(agent: Pick<Agent, 'reads' | 'pinset' | 'que
       summary: 'IPFS gateway: leads from an ipfs:// address to its path',
       query: z.object({ uri: z.string().max(8192) }),
       answers: { 301: { description: 'The path under /ipfs/' } },
-      handle: async ({ query }, { reply }) => reply.redirect(pathOfUri(query.uri, ['ipfs']), 301),
+      handle: async ({ query }, exchange) => {
+        const { apiLocationOf } = await import('./response.ts');
+        const path = pathOfUri(query.uri, ['ipfs']);
+        return exchange.reply.redirect(apiLocationOf(exchange, path), 301);
+      },
     }),
     route({
       ...common,

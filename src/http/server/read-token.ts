@@ -26,8 +26,12 @@ const detailedProbe = /^\/(status|safe-to-stop)\/?(\?|$)/;
 const isProbe = ({ method, url }: LoopbackRead): boolean =>
   healthProbe.test(url) || ((method === 'HEAD' || method === 'OPTIONS') && detailedProbe.test(url));
 
+/** The name of a header that proxies add, if the request has one. */
+export const forwardingHeaderIn = (headers: object): string | undefined =>
+  Object.keys(headers).find((name) => forwarding.test(name));
+
 function signOfProxy({ headers, hostName, httpVersion }: LoopbackRead): string | null {
-  const header = Object.keys(headers).find((name) => forwarding.test(name));
+  const header = forwardingHeaderIn(headers);
   if (header !== undefined) return `has the header ${header}`;
   // By default nginx sends a loopback Host and no such header, but speaks HTTP/1.0.
   if (httpVersion === '1.0') return 'uses HTTP/1.0';

@@ -94,6 +94,17 @@ describe('what is no agent', () => {
     });
   });
 
+  test.each([
+    [401, 'a login of its own'],
+    [413, 'client_max_body_size'],
+    [502, 'no answer from the agent'],
+  ])("a proxy's status %i is explained", async (status, reason) => {
+    const proxy = createServer((_, reply) => void reply.writeHead(status).end('<html>'));
+    const client = clientOf(await listen(proxy), { retryMs: 0 });
+    const message = expect.stringMatching(new RegExp(`^HTTP ${status} from a proxy .*${reason}`));
+    await expect(client.getStatus()).rejects.toMatchObject({ reason: 'not-an-agent', message });
+  });
+
   test('a connection that breaks off: a read may be repeated, a write is unknown', async () => {
     const { url } = await agent([(_, reply) => void reply.destroy()]);
     const client = clientOf(url, { retryMs: 0 });
@@ -116,4 +127,14 @@ test('neither an idle connection nor an unread download keeps a process alive', 
     timeout: 50_000, // only ends a hang
   });
   await expect(run).resolves.toMatchObject({ stdout: '[]\n' });
+});
+
+test.each([
+  ['/staging/', '/staging/status'],
+  ['/v1', '/status'],
+  ['/status', '/status'],
+])('with the path %s in its URL, the client asks for %s', async (path, asked) => {
+  const { url, seen } = await agent([answer({})]);
+  await clientOf(url + path).getStatus();
+  expect(seen.map((request) => request.url)).toEqual([asked]);
 });
