@@ -7,7 +7,7 @@ import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/in
 import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';
-import { isEarly } from '../wire/certificate.ts';
+import { isEarly, isExpired } from '../wire/certificate.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import { currentHealthRecordOf, stalledByLeader, votingFactsOf } from './facts.ts';
 import type { StatusPage } from './status-document.ts';
@@ -124,6 +124,7 @@ export function createSituationReader(
       clocks: {
         majorityAheadMs: input.clocks.majorityAheadMs(),
         certificateEarlyMs: isEarly(claims, wallMs) ? claims.nbf * 1000 - wallMs : null,
+        certificateLateMs: isExpired(claims, wallMs) ? wallMs - claims.exp * 1000 : null,
         others: input.clocks
           .differences()
           .map(({ peer, ...rest }) => ({ name: input.directory.nameOf(peer), ...rest })),

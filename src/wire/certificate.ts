@@ -139,9 +139,13 @@ export interface ClaimsQuestion {
 export const isEarly = ({ nbf }: Claims, wallMs: Ms): boolean =>
   nbf * 1000 - wallMs > clockToleranceMs;
 
+/** By this clock its time is over, and the tolerance too. */
+export const isExpired = ({ exp }: Claims, wallMs: Ms): boolean =>
+  wallMs - exp * 1000 > clockToleranceMs;
+
 /** Whether a machine with this clock accepts the certificate's dates. */
 export const isTimely = (claims: Claims, wallMs: Ms): boolean =>
-  !isEarly(claims, wallMs) && wallMs - claims.exp * 1000 <= clockToleranceMs;
+  !isEarly(claims, wallMs) && !isExpired(claims, wallMs);
 
 const hours = (ms: Ms): string => `${(ms / 3_600_000).toFixed(1)} hours`;
 

@@ -8,6 +8,8 @@ export interface Clocks {
   readonly majorityAheadMs: Ms;
   /** Set if this node's certificate has not begun: the time until it does. */
   readonly certificateEarlyMs?: Ms | null;
+  /** Set if the members refuse this node's certificate as expired: the time since its end. */
+  readonly certificateLateMs?: Ms | null;
   /** The linked members whose clocks differ from this node's. */
   readonly others: readonly {
     readonly name: string;
@@ -45,12 +47,25 @@ function earlyCertificate(self: string, earlyMs: Ms): Answer<'Incident'> {
   return { code: 'certificate-early', severity: 'critical', nodes: [self], forMs: null, text };
 }
 
+function expiredCertificate(self: string, lateMs: Ms): Answer<'Incident'> {
+  const text =
+    `The certificate of ${self} expired ${spanOf(lateMs)} ago, so the other members refuse it. ` +
+    'They may be running, and a new epoch does not help. Check the clock, and start a master, ' +
+    'which renews it. If none is left, see "The last master is gone for good" in docs/recovery.md.';
+  return { code: 'certificate-expired', severity: 'critical', nodes: [self], forMs: null, text };
+}
+
+/** Whether this node's expired certificate explains the silence of the other members. */
+export const isShutOutByExpiry = (clocks: Clocks | undefined): boolean =>
+  clocks?.majorityAheadMs === 0 && Boolean(clocks.certificateLateMs);
+
 export function clockIncidents(self: string, clocks: Clocks): Answer<'Incident'>[] {
-  const { majorityAheadMs, others, certificateEarlyMs } = clocks;
+  const { majorityAheadMs, others, certificateEarlyMs, certificateLateMs } = clocks;
   if (majorityAheadMs === 0)
     return [
       ...others.map((other) => incidentOf({ ...other, from: `that of ${self}` })),
       ...(certificateEarlyMs ? [earlyCertificate(self, certificateEarlyMs)] : []),
+      ...(certificateLateMs ? [expiredCertificate(self, certificateLateMs)] : []),
     ];
   const isRefused = others.some((other) => other.isRefused);
   const from = 'those of most voters';

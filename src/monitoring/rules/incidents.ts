@@ -21,7 +21,7 @@ import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
 import { backupIncidents } from './backup-incidents.ts';
 import { chainIncidents } from './chain-incidents.ts';
-import { type Clocks, clockIncidents } from './clock-incidents.ts';
+import { type Clocks, clockIncidents, isShutOutByExpiry } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
 import { type Exposure, fleetIncidents, ownRemoval } from './fleet-incidents.ts';
@@ -252,9 +252,9 @@ const leaderless = ['no-quorum', 'no-leader', 'leader-unheard'];
 function degraded(situation: Situation): Incident[] {
   const { degradedReason: code, self } = situation;
   if (code === null) return [];
-  // Neither an election nor a new epoch helps a node whose own clock shuts it out.
+  // Neither an election nor a new epoch helps a node whose own clock or certificate shuts it out.
   const isShutOut = situation.clocks?.majorityAheadMs && refusedByClock(situation).length > 0;
-  if (isShutOut && leaderless.includes(code)) return [];
+  if ((isShutOut || isShutOutByExpiry(situation.clocks)) && leaderless.includes(code)) return [];
   if (code === 'no-quorum') return [noQuorum(situation)];
   const text =
     degradedTexts.get(code)?.(self) ?? `${self} cannot tell its state. Its log says why.`;
@@ -354,7 +354,7 @@ function membersDown(situation: Situation): Incident[] {
   const down = situation.members.filter(
     (member) => isDown(member) && !(isLost && member.isVoter) && !running.includes(member.name),
   );
-  if (down.length === 0) return [];
+  if (down.length === 0 || isShutOutByExpiry(situation.clocks)) return [];
   const base = { code: 'member-down', nodes: namesOf(down), forMs: silentMsOf(down, Math.max) };
   const since = downSentences(down, self);
   if (isLost) return [{ ...base, severity: 'warning', text: since }];

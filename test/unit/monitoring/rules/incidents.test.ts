@@ -379,6 +379,16 @@ test('a certificate that has not begun is named, unless the clock is known to be
   ]);
 });
 
+test.each(['no-quorum', 'no-leader'])(
+  'an expired certificate replaces %s, and calls no member down',
+  (degradedReason) => {
+    const clocks = { majorityAheadMs: 0, others: [], certificateLateMs: minutes(3 * 1440) };
+    expect(textsOf({ 'master-2': down, 'worker-1': down }, { clocks, degradedReason })).toEqual([
+      expect.stringMatching(/^The certificate of master-1 expired 3 days ago, .* start a master/),
+    ]);
+  },
+);
+
 test('a voter that is cut from another does not claim that an election is running', () => {
   const cut = { self: 'worker-1', degradedReason: 'no-leader', cuts: [['master-1', 'worker-1']] };
   expect(textsOf({}, cut)).toContainEqual(
