@@ -90,6 +90,7 @@ export function createResources(
       memoryPercent: percent(usedBytes / memoryBytes) ?? 0,
       diskPercent: percent(1 - disk.freeBytes / disk.totalBytes),
       diskFreeBytes: disk.freeBytes,
+      ...(disk.isOutOfInodes && { diskOutOfInodes: true }),
       load: [one, five, fifteen],
       gpu: gpus.read(),
       capacity: { cores, memoryBytes },

@@ -12,6 +12,8 @@ import { type Ping, ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import type { ServiceFactoryMap } from 'libp2p';
 import { createLibp2p } from 'libp2p';
+import { AgentError } from '../base/error.ts';
+import { interfacesFault, netlinkRemedy } from '../system/network-interfaces.ts';
 import { membersMax } from '../wire/configuration.ts';
 import { gossipRecordBytesMax, gossipTopicNames, topicPrefix } from '../wire/gossip.ts';
 import { createHandshakeWatch } from '../wire/handshake-watch.ts';
@@ -138,7 +140,15 @@ export const ownAddresses: ServiceFactoryMap<{ ownAddresses: OwnAddresses }>['ow
 };
 
 /** A host that is not started yet. */
-export function createHost(options: HostOptions): Promise<Host> {
+/** A wildcard stands for the addresses of all interfaces, which the other members must learn. */
+function checkWildcards(listen: readonly string[]): void {
+  const hasWildcard = listen.some((address) => /^\/ip[46]\/(0\.0\.0\.0|::)\//.test(address));
+  const fault = hasWildcard ? interfacesFault() : null;
+  if (fault !== null) throw new AgentError('unavailable', `${fault}; ${netlinkRemedy}`);
+}
+
+export async function createHost(options: HostOptions): Promise<Host> {
+  checkWildcards(options.listen);
   const watch = createHandshakeWatch((address) => options.onHandshakeFailed?.(address));
   const handshakes = createHandshakeLimiter();
   return createLibp2p<HostServices>({

@@ -36,6 +36,8 @@ export const resourcesSchema = z.looseObject({
   memoryPercent: percent,
   diskPercent: percent.nullable(),
   diskFreeBytes: bytes.nullable(),
+  /** Why no bytes count as free. */
+  diskOutOfInodes: z.boolean().optional(),
   load: z.array(z.number()).length(3),
   /** null where no driver tells. */
   gpu: gpuSchema.nullable(),

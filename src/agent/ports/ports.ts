@@ -3,11 +3,11 @@
  * ipfs-cluster, kubo and S3, and MCP. The code of a port is only loaded if the port is opened.
  */
 
-import { networkInterfaces } from 'node:os';
 import type { Agent } from '../../http/agent.ts';
 import type { Dialect } from '../../http/server/dialect.ts';
 import type { HttpServer, HttpServerOptions } from '../../http/server/server.ts';
 import type { TlsCredentials } from '../../node/access/tls-files.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 import { version } from '../../system/version.ts';
 import type { PortOptions, RunningAgent } from '../api.ts';
 import type { Context } from '../context.ts';

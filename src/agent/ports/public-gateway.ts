@@ -1,5 +1,5 @@
 /** Opens the public gateway's port for an agent, and keeps its certificate current. */
-import { networkInterfaces } from 'node:os';
+
 import { errorText } from '../../base/error.ts';
 import type { Agent } from '../../http/agent.ts';
 import { watchCertificate } from '../../node/access/served-certificate.ts';
@@ -7,6 +7,7 @@ import { loadTls } from '../../node/access/tls-files.ts';
 import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
 import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
 import type { PublicGateway } from '../../publish/address.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 import { statusUrlOf } from './status-url.ts';
 
 export interface GatewayService {

@@ -1,8 +1,9 @@
 /** Keeps the S3 port open for as long as the agent is a master or a worker. */
-import { networkInterfaces } from 'node:os';
+
 import { errorText } from '../../base/error.ts';
 import type { S3Server } from '../../s3/http/server.ts';
 import { createMutex } from '../../system/mutex.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { RunningAgent } from '../api.ts';
 import type { Context } from '../context.ts';

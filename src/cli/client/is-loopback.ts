@@ -2,8 +2,9 @@
  * Decides whether a URL certainly leads to this machine. Only its address counts, because DNS can
  * point a name anywhere.
  */
-import { networkInterfaces } from 'node:os';
+
 import { bareHostOf, isLoopback } from '../../system/loopback.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 
 export function isOwnUrl(url: string, interfaces = networkInterfaces()): boolean {
   const host = bareHostOf(new URL(url));

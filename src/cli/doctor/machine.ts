@@ -14,13 +14,15 @@ import {
 } from '../../daemons/binaries.ts';
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { isLaunchedByAgent } from '../../daemons/process.ts';
-import { fileSystemTypeOf, freeBytesOf } from '../../system/disk-space.ts';
+import { diskSpaceOf, fileSystemTypeOf } from '../../system/disk-space.ts';
 import { runExecutable } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;
+
+import { interfacesFault, netlinkRemedy } from '../../system/network-interfaces.ts';
 
 export interface Finding {
   /** `ok`: fine; `missing`: not there, which may be what is wanted; `problem`: something to do. */
@@ -140,8 +142,10 @@ async function portFinding(
 }
 
 async function freeSpaceFinding(folder: string): Promise<Finding> {
-  const free = await freeBytesOf(folder);
+  const { freeBytes: free, isOutOfInodes } = await diskSpaceOf(folder);
   const what = 'room on the disk';
+  if (isOutOfInodes)
+    return problem(what, `no inodes are free in ${folder}`, 'delete files; df -i counts them');
   const detail = `${(free / 1e9).toFixed(1)} GB free in ${folder}`;
   if (free >= bytesLow) return fine(what, detail);
   return problem(what, detail, 'free some, or set data to another disk');
@@ -172,12 +176,14 @@ export async function checkMachine(options: {
   const node = process.versions.node;
   // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
+  const interfaces = interfacesFault();
   const fileSystemType = await fileSystemTypeOf(folder);
   return Promise.all([
     fine('Node', node),
     ...(manual === null ? [] : [fine('manual', manual)]),
     freeSpaceFinding(folder),
     ...fileSystemFindings(folder, fileSystemType),
+    ...(interfaces === null ? [] : [problem('network interfaces', interfaces, netlinkRemedy)]),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);

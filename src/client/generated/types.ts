@@ -3080,6 +3080,7 @@ export interface Resources {
   memoryPercent: number;
   diskPercent: number | null;
   diskFreeBytes: number | null;
+  diskOutOfInodes?: boolean;
   load: number[];
   gpu: {
     gpu_count: number;

@@ -6,7 +6,7 @@
 
 import { mkdirSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
-import { freeBytesOfSync } from '../../system/disk-space.ts';
+import { freeBytesOfSync, lacksInodes } from '../../system/disk-space.ts';
 import { syncMany } from '../../system/sync-many.ts';
 import { type CarInput, type CarStats, readCar } from '../formats/car-file.ts';
 import { type BlockKey, parseCid } from '../formats/cid-text.ts';
@@ -62,6 +62,7 @@ export function openStorage(
   const monoMs = (): number => performance.now();
   const blocksDir = deps.files === undefined ? blockFoldersOf(options.dir).blocks : options.dir;
   const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(blocksDir);
+  const isOutOfInodes = (): boolean => lacksInodes(blocksDir);
   const { tables, opened, replaced } = openBoth(
     () => openContentDb(options.dir, format < 4),
     (db) => (deps.files === undefined ? openLocalStore({ db, diskFree }, options.dir) : null),
@@ -79,7 +80,7 @@ export function openStorage(
   const generation = opened?.hasUnsalvaged ? { ...counted, caughtUp: () => undefined } : counted;
   const writes = watchWrites(files, { monoMs, diskFree });
   const store = createBlockStore(
-    { db, files: writes.files, generation, monoMs, diskFree },
+    { db, files: writes.files, generation, monoMs, diskFree, isOutOfInodes },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
   const damage = [replaced ?? [], opened?.damage ?? []].flat();

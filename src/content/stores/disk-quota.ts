@@ -6,6 +6,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
+import { noInodesText } from '../../system/disk-space.ts';
 import type { EmbeddedOptions } from './options.ts';
 
 const recheckMs = 250;
@@ -37,6 +38,7 @@ export interface DiskQuotaDeps {
   readonly monoMs: () => number;
   /** Free bytes of the disk, reserve included. */
   readonly diskFree: () => number;
+  readonly isOutOfInodes?: () => boolean;
   /** Bytes of all blocks, and of those that are still being written. */
   readonly taken: () => { readonly bytes: number; readonly writingBytes: number };
 }
@@ -61,7 +63,9 @@ export function createDiskQuota(
 
   function diskFull(bytes: number, cause?: unknown): AgentError {
     const { freeBytes, reservedBytes } = measure();
-    const why = `${freeBytes} bytes free, ${reservedBytes} bytes reserved`;
+    const why = deps.isOutOfInodes?.()
+      ? noInodesText
+      : `${freeBytes} bytes free, ${reservedBytes} bytes reserved`;
     return new AgentError('disk-full', `${bytes} bytes do not fit: ${why}`, { cause });
   }
 

@@ -1,5 +1,6 @@
 /** Turns the failures of a disk into errors that name the file and the cause. */
 
+import { isAbsolute } from 'node:path';
 import {
   AgentError,
   asAgentError,
@@ -10,6 +11,7 @@ import {
 } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { brokenLinkIn } from '../../system/broken-link.ts';
+import { lacksInodes, noInodesText } from '../../system/disk-space.ts';
 import { sqliteFault } from '../../system/sqlite.ts';
 
 /** `file`: for errors that do not name theirs. Anything but a failure of the disk is a bug. */
@@ -18,8 +20,10 @@ export function storeError(thrown: unknown, file = 'the content store'): AgentEr
   const { path = file, syscall } = thrown as NodeJS.ErrnoException;
   const fault = sqliteFault(thrown);
   const options = { cause: thrown };
-  if (fault === 'full' || isDiskFull(thrown))
-    return new AgentError('disk-full', `${path} can't grow: its disk or quota is full`, options);
+  if (fault === 'full' || isDiskFull(thrown)) {
+    const why = isAbsolute(path) && lacksInodes(path) ? noInodesText : 'its disk or quota is full';
+    return new AgentError('disk-full', `${path} can't grow: ${why}`, options);
+  }
   if (fault === 'locked')
     return new AgentError('unavailable', `another program has locked ${path}`, options);
   if (fault === null && syscall === undefined && systemCode(thrown) !== 'EIO')

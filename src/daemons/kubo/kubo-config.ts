@@ -6,7 +6,6 @@
 
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { BlockList } from 'node:net';
-import os from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -16,6 +15,7 @@ import { firstIssues } from '../../base/first-issues.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
 import { diskSpaceOf } from '../../system/disk-space.ts';
 import { copyDurably, syncPath, writeDurably } from '../../system/durable-file.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 import type { Role } from '../../wire/member.ts';
 import type { DaemonContext, DaemonHome } from '../api.ts';
 import { CauseError } from '../cause.ts';
@@ -137,7 +137,7 @@ export function lacksHashOnRead(
 
 /** Without the ranges that hold an address of this machine. */
 function withoutOwn(ranges: readonly string[]): string[] {
-  const own = networkedAddresses(os.networkInterfaces());
+  const own = networkedAddresses(networkInterfaces());
   return ranges.filter((range) => {
     const [, ip, network, bits] = /^\/(ip[46])\/([^/]+)\/ipcidr\/(\d+)$/.exec(range) ?? [];
     if (network === undefined) return true;

@@ -79,12 +79,14 @@ export interface MachineStats {
   readonly memoryPercent: number;
   readonly diskPercent: number | null;
   readonly diskFreeBytes: number | null;
+  readonly diskOutOfInodes?: boolean | undefined;
 }
 
 export function machineComponent(stats: MachineStats): Component {
   const findings: Finding[] = [];
   const { diskFreeBytes, diskPercent, memoryPercent } = stats;
-  const disk = `${diskFreeBytes} bytes are free on the data folder's disk`;
+  const free = stats.diskOutOfInodes ? 'no inodes' : `${diskFreeBytes} bytes`;
+  const disk = `${free} are free on the data folder's disk`;
   if (diskFreeBytes !== null && diskFreeBytes < diskFullBytes)
     findings.push({ code: 'disk-full', detail: disk });
   else if (diskPercent !== null && diskPercent > 100 * (1 - diskLowShare))

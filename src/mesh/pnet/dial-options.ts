@@ -3,12 +3,12 @@
  * unreachable one would otherwise take the full handshake timeout.
  */
 import { BlockList, isIP } from 'node:net';
-import os from 'node:os';
 import type { Address } from '@libp2p/interface';
 import { isLoopback, isPrivate } from '@libp2p/utils';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerId } from '../../base/brand.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 
 /** Long enough for TCP to retransmit a lost SYN, which it does after one second. */
 const connectMsMax = 1200;
@@ -28,7 +28,7 @@ let ownNetworks: BlockList | null = null;
 function readNetworks(): BlockList {
   if (ownNetworks !== null) return ownNetworks;
   const networks = new BlockList();
-  for (const { address, cidr, family } of networkedAddresses(os.networkInterfaces())) {
+  for (const { address, cidr, family } of networkedAddresses(networkInterfaces())) {
     const bits = Number(cidr?.split('/')[1] ?? addressBits);
     if (family === 'IPv4')
       networks.addSubnet(address, bits === addressBits ? sharedBits : bits, 'ipv4');

@@ -6,13 +6,13 @@
  * The mesh still decides whom to dial, and how often.
  */
 import { randomBytes } from 'node:crypto';
-import { networkInterfaces } from 'node:os';
 import type { Ms } from '../../base/brand.ts';
 import { addressesForOthers } from '../../base/network-cards.ts';
 import type { Mesh } from '../../mesh/api.ts';
 import { withoutPeer } from '../../mesh/dialer.ts';
 import { createMulticast } from '../../mesh/multicast.ts';
 import { pause } from '../../system/deadline.ts';
+import { networkInterfaces } from '../../system/network-interfaces.ts';
 import { decodeMdns, encodeMdns, mdnsSaltBytes } from '../../wire/mdns.ts';
 import type { Leadership } from '../replica/leadership.ts';
 import type { Directory } from '../replica/peer-directory.ts';

@@ -60,6 +60,7 @@ export const Resources = z.object({
   memoryPercent: number,
   diskPercent: number.nullable(),
   diskFreeBytes: number.nullable(),
+  diskOutOfInodes: z.boolean().optional(),
   load: z.array(number),
   gpu: z.object({ gpu_count: int, gpu_devices: z.array(gpu) }).nullable(),
   capacity: z.object({ cores: int, memoryBytes: number }).optional(),

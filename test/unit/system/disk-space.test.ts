@@ -3,7 +3,14 @@ import { expect, test, vi } from 'vitest';
 import { createResources } from '../../../src/health/resources.ts';
 import { diskSpaceOf, freeBytesOf, freeBytesOfSync } from '../../../src/system/disk-space.ts';
 
-const disk = vi.hoisted(() => ({ bsize: 0, frsize: 0, blocks: 1_000_000, bavail: 150_000 }));
+const disk = vi.hoisted(() => ({
+  bsize: 0,
+  frsize: 0,
+  blocks: 1_000_000,
+  bavail: 150_000,
+  files: 0,
+  ffree: 0,
+}));
 
 vi.mock('node:fs', async (original) => ({ ...(await original()), statfsSync: () => disk }));
 vi.mock('node:fs/promises', async (original) => ({
@@ -25,4 +32,14 @@ test.each([
   expect(await diskSpaceOf(tmpdir())).toEqual({ totalBytes: 4_096_000_000, freeBytes });
   expect(await freeBytesOf(tmpdir())).toBe(freeBytes);
   expect(freeBytesOfSync(tmpdir())).toBe(freeBytes);
+});
+
+test.each([
+  [{ files: 1_000_000, ffree: 999 }, 0],
+  [{ files: 1_000_000, ffree: 1000 }, 614_400_000],
+  [{ files: 2048, ffree: 20 }, 0],
+  [{ files: 2048, ffree: 21 }, 614_400_000],
+])('with the inodes %o, %i bytes are free', async (inodes, freeBytes) => {
+  Object.assign(disk, { frsize: 4096, ...inodes });
+  expect(await freeBytesOf(tmpdir())).toBe(freeBytes);
 });
