@@ -37,12 +37,15 @@ const invalid = (why: string): S3Error =>
 const violation = (why: string): S3Error =>
   new S3Error('AccessDenied', `Invalid according to Policy: ${why}`);
 
+/** Unlike JSON, a policy may escape a dollar sign, and have a comma after its last condition. */
+const asJson = (policy: string): string =>
+  policy.replace(/"(?:[^"\\]|\\.)*"?|,(?=\s*[\]}])/gs, (token) =>
+    token === ',' ? '' : token.replace(/\\./g, (one) => (one === '\\$' ? '$' : one)),
+  );
+
 function documentOf(json: string): z.infer<typeof policySchema> {
   try {
-    // Unlike JSON, a policy may escape a dollar sign.
-    return policySchema.parse(
-      JSON.parse(json.replace(/\\./g, (one) => (one === '\\$' ? '$' : one))),
-    );
+    return policySchema.parse(JSON.parse(asJson(json)));
   } catch {
     throw invalid('it takes JSON with an expiration such as 2030-01-31T12:00:00Z, and conditions');
   }
