@@ -3,6 +3,7 @@
  * or CID of the cluster: packs are named at random, and snapshots by their time.
  */
 import { randomBytes } from 'node:crypto';
+import type { Ms } from '../base/brand.ts';
 import type { Target } from './targets/api.ts';
 
 /** 32 hex digits. A pack and its index share their id. */
@@ -49,6 +50,8 @@ export interface Generation {
   readonly paths: ReturnType<typeof pathsOf>;
   /** The size of each of its files. */
   readonly files: Map<string, number>;
+  /** When the listing's newest file was written; 0 if that is unknown. */
+  writtenAtMs: Ms;
   /** Its files in an archive class. */
   readonly archived: Set<string>;
   /** The damage that this command has found, by the name of its mark. */
@@ -63,6 +66,7 @@ export const emptyGeneration = (number: number): Generation => ({
   number,
   paths: pathsOf(number),
   files: new Map(),
+  writtenAtMs: 0,
   archived: new Set(),
   faults: new Map(),
   indexed: [],
@@ -88,12 +92,13 @@ const isOwn = (path: string): boolean => ownStem.test(path.replace(ownEnding, ''
 /** Oldest first. */
 export async function listGenerations(target: Target): Promise<Generation[]> {
   const generations = new Map<number, Generation>();
-  for await (const { path, bytes, isArchived } of target.list()) {
+  for await (const { path, bytes, isArchived, writtenAtMs = 0 } of target.list()) {
     const [, digits, below = ''] = /^g([1-9]\d{0,8})\/(.+)$/.exec(path) ?? [];
     if (digits === undefined || !isOwn(below)) continue;
     const generation = generations.get(Number(digits)) ?? emptyGeneration(Number(digits));
     generations.set(generation.number, generation);
     generation.files.set(path, bytes);
+    generation.writtenAtMs = Math.max(generation.writtenAtMs, writtenAtMs);
     if (isArchived) generation.archived.add(path);
     const [, pack] = /^indexes\/([0-9a-f]{32})\.json\.age$/.exec(below) ?? [];
     const [, snapshot] = /^snapshots\/([\w-]+)\.(?:json|list)\.age$/.exec(below) ?? [];

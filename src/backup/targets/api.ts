@@ -1,4 +1,5 @@
 /** The place where backups are kept: a store of files that are written once and never changed. */
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 
@@ -8,6 +9,8 @@ export interface TargetFile {
   /** Relative to the target, with `/`. */
   readonly path: string;
   readonly bytes: number;
+  /** By the target's clock, if it tells. */
+  readonly writtenAtMs?: Ms;
   /**
    * It is in an archive class, so a read will probably throw `ArchivedError`. Only the read is
    * certain: a thawed file keeps its class, and some tiers archive files without changing it.

@@ -90,7 +90,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
           'not there; mount its disk, or remove the link if that is lost',
       );
     if (entry.isDirectory() || (isLinked && stats?.isDirectory())) yield* filesIn(path, seen);
-    else if (stats !== undefined) yield { path, bytes: stats.size };
+    else if (stats !== undefined) yield { path, bytes: stats.size, writtenAtMs: stats.mtimeMs };
   }
 
   /** A nightly job may run as another user, who must still be able to use what root adds. */

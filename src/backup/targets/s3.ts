@@ -88,11 +88,17 @@ export function createS3Target(
     // A listing that is cut off must not pass for a short one.
     if (!xml.includes('</ListBucketResult>'))
       throw new AgentError('unavailable', `${requests.origin} gives no S3 listing of ${shown}`);
-    const files = [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].map(([, item = '']) => ({
-      path: (xmlText(item, 'Key') ?? '').slice(prefix.length),
-      bytes: Number(xmlText(item, 'Size')),
-      ...(archiveClass.test(xmlText(item, 'StorageClass') ?? '') && { isArchived: true as const }),
-    }));
+    const files = [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].map(
+      ([, item = '']): TargetFile => {
+        const writtenAtMs = Date.parse(xmlText(item, 'LastModified') ?? '');
+        return {
+          path: (xmlText(item, 'Key') ?? '').slice(prefix.length),
+          bytes: Number(xmlText(item, 'Size')),
+          ...(writtenAtMs > 0 && { writtenAtMs }),
+          ...(archiveClass.test(xmlText(item, 'StorageClass') ?? '') && { isArchived: true }),
+        };
+      },
+    );
     const isTruncated = xmlText(xml, 'IsTruncated')?.trim().toLowerCase();
     const next = isTruncated === 'false' ? null : xmlText(xml, 'NextContinuationToken') || null;
     if (next === null ? isTruncated === 'true' : next === after)

@@ -1,8 +1,10 @@
-/** `backup prune` shows what it will delete, and asks if a name would lose its last snapshot. */
+/** `backup prune` shows what it will delete, and asks before it harms a name or a running backup. */
 import { readHistory } from '../../backup/history.ts';
-import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
+import { bytesOfGeneration, bytesOfGenerations, currentOf } from '../../backup/layout.ts';
 import { filesToDelete, prune } from '../../backup/prune.ts';
 import { type PrunePlan, planPrune } from '../../backup/prune-plan.ts';
+import type { Repository } from '../../backup/repository.ts';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import type { Outcome } from '../connection.ts';
@@ -15,6 +17,8 @@ import { passOnDamage } from './target-contents.ts';
 import { snapshotText, type Unlocked, withRepository } from './target-options.ts';
 
 const namesShownMax = 20;
+/** A run writes a pack more often than this, even on a thin uplink. */
+const inProgressMs: Ms = 3_600_000;
 
 const namesLostText = ({ namesLost }: PrunePlan): string =>
   `${firstOf(
@@ -69,13 +73,23 @@ async function planOf(
   }
 }
 
-async function confirm(plan: PrunePlan, options: Options, io: Io): Promise<void> {
-  if (plan.namesLost.length === 0 || options.yes) return;
-  if (await isConfirmed(io, namesLostText(plan))) return;
-  throw new AgentError(
-    'needs-confirmation',
-    `${namesLostText(plan)}. Nothing was deleted; --yes confirms`,
+function inProgressText({ generations }: Repository, plan: PrunePlan): string | null {
+  const current = currentOf(generations)?.number ?? 0;
+  const running = plan.generations.find(
+    ({ number, writtenAtMs }) => number > current && Date.now() - writtenAtMs < inProgressMs,
   );
+  if (running === undefined) return null;
+  return `generation ${running.number} is unfinished, and a backup may still be writing it`;
+}
+
+async function confirm({ repository }: Unlocked, plan: PrunePlan, options: Options, io: Io) {
+  const risks = [
+    plan.namesLost.length > 0 && namesLostText(plan),
+    inProgressText(repository, plan),
+  ];
+  const text = risks.filter(Boolean).join('; ');
+  if (text === '' || options.yes || (await isConfirmed(io, text))) return;
+  throw new AgentError('needs-confirmation', `${text}. Nothing was deleted; --yes confirms`);
 }
 
 export function pruneTarget(options: Options, io: Io): Promise<Outcome> {
@@ -102,7 +116,7 @@ export function pruneTarget(options: Options, io: Io): Promise<Outcome> {
       `${plural(snapshots.length, 'snapshot')} and ` +
       `${plural(generations.length, 'generation')}, ${sizeOf(bytes)}`;
     if (options.dryRun) return { value, text: `would delete ${amount}\n` };
-    await confirm(plan, options, io);
+    await confirm(unlocked, plan, options, io);
     const { isOnlyHidden } = await prune(repository, plan);
     const idle = isByAge
       ? 'there is nothing to delete yet\n'

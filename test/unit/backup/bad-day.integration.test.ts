@@ -176,7 +176,7 @@ test('a run fails if its new generation is pruned before the first pack', async 
   await fake.backUp();
   const put: Target['put'] = async (path, open) => {
     await fake.target.put(path, open);
-    if (path === 'g2/key.age') await fake.cli('backup', 'prune');
+    if (path === 'g2/key.age') await fake.cli('backup', 'prune', '--yes');
   };
   await expect(fake.backUp({ to: { ...fake.target, put }, isNewGeneration: true })).rejects.toThrow(
     'lost g2/key.age',

@@ -1,6 +1,6 @@
 /** When `backup prune` deletes, what it keeps, and in which order. */
 
-import { globSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
@@ -248,4 +248,18 @@ test('an unfinished generation takes no snapshot, and is given up unless it has 
   await expect(tooLate()).rejects.toThrow('another command');
   vi.spyOn(fake.target, 'remove').mockResolvedValue({ isOnlyHidden: true });
   expect(await (await planned(fake))()).toEqual({ isOnlyHidden: true });
+});
+
+test('a generation that may be in progress goes only if that is confirmed, or it rests', async () => {
+  const fake = await fakeCluster();
+  await fake.backUp();
+  await killNewGeneration(fake);
+  expect(await pruned(fake)).toMatchObject({ detail: expect.stringContaining('still be writing') });
+  expect(readdirSync(fake.folder)).toContain('g2');
+  expect(await pruned(fake, '--yes')).toMatchObject({ exit: 0, generations: [2] });
+
+  await killNewGeneration(fake);
+  const then = new Date(Date.now() - dayMs);
+  for (const file of globSync(join(fake.folder, 'g2/**'))) utimesSync(file, then, then);
+  expect(await pruned(fake)).toMatchObject({ exit: 0, generations: [2] });
 });
