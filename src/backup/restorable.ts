@@ -177,9 +177,10 @@ async function repairLinks(
   return repaired;
 }
 
-async function lookUp(
+/** What a state has at a path. */
+export async function lookUp(
   dags: Dags,
-  { cid }: State,
+  { cid }: Pick<State, 'cid'>,
   path: readonly string[],
 ): Promise<CID | 'absent' | 'lost'> {
   try {

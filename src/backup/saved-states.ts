@@ -38,7 +38,7 @@ export async function namesOf(list: AsyncIterable<Listed>): Promise<ListedName[]
 }
 
 /** null if both the list and the catalog of an older snapshot are lost. */
-async function namesAt(
+export async function namesAt(
   contents: Contents,
   scope: Scope,
   snapshot: Snapshot,

@@ -91,6 +91,25 @@ test('a removed pin comes back by its name, unless several pins had that name', 
   for (const { cid } of [one, other]) expect(refused.err).toContain(cid);
 });
 
+test('a file of a removed pin comes back by the name of that pin', async () => {
+  writeTree(cluster.dir, { 'album/sub/b.jpg': 'a picture' });
+  await cli('master-1', 'add', join(cluster.dir, 'album'), '--min', '1');
+  await cli('master-1', 'backup', '--to', target);
+  await cli('master-1', 'pin', 'rm', 'album');
+  await cli('master-1', 'gc');
+  await cli('master-1', 'restore', '--from', target, '--only', 'album/sub/b.jpg');
+  expect((await cli('master-1', 'cat', 'b.jpg')).out).toBe('a picture');
+  const { out } = await cli('master-1', 'restore', '--from', target, '--only', 'album');
+  expect(out).toContain('is not marked public');
+});
+
+test('an unchanged file names the snapshot in which it differed, if there is one', async () => {
+  const restore = async (path: string) =>
+    (await cli('master-1', 'restore', '--from', target, '--only', `@family/${path}`)).out;
+  expect(await restore('letter.txt')).toContain(`--snapshot ${made.snapshot} restores that`);
+  expect(await restore('photos')).not.toContain('--snapshot');
+});
+
 test('a deleted name comes back, and so does an older file of it', async () => {
   await cli('master-1', 'name', 'rm', 'family');
   await cli('master-1', 'gc');

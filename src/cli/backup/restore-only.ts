@@ -6,7 +6,7 @@
 
 import { faultsOf } from '../../backup/damage.ts';
 import { isLoss } from '../../backup/repository.ts';
-import { type Restorable, restorable, type State } from '../../backup/restorable.ts';
+import { lookUp, type Restorable, restorable, type State } from '../../backup/restorable.ts';
 import { cidsOfPinName, statesOfCid, statesOfNames } from '../../backup/saved-states.ts';
 import type { Listed, Snapshot } from '../../backup/snapshots.ts';
 import { AgentError } from '../../base/error.ts';
@@ -15,7 +15,6 @@ import type { Client } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
-import { pathInside } from '../../content/formats/tar-folder.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
@@ -26,7 +25,7 @@ import { type Found, lacksCopy, type Restored, supply } from './found-content.ts
 import { restoreName, unchanged } from './restore-name.ts';
 import { lossesText, shownLosses } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
-import { snapshotText } from './target-options.ts';
+import { namesIn, snapshotText } from './target-options.ts';
 
 interface Wanted {
   readonly text: string;
@@ -39,8 +38,6 @@ interface Wanted {
 /** Returns null for the name of a pin: a text that is neither a name with its @ nor a CID. */
 function referenceOf(text: string): Wanted | null {
   if (text !== '' && !text.startsWith('@') && cidPlaceOf(text) === null) return null;
-  const namesIn = (path: string): string[] =>
-    pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
   const reference = nameReferenceOf(text);
   if (reference !== null)
     return { text, type: 'name', id: reference.name, path: namesIn(reference.path) };
@@ -48,21 +45,26 @@ function referenceOf(text: string): Wanted | null {
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
 }
 
+/** A pin's name may hold slashes, so the longest start of the text that names a pin counts. */
 async function pinCalled({ contents, scope }: Restoring, text: string): Promise<Wanted> {
-  const cids = await cidsOfPinName(contents, scope, text);
-  const [cid] = cids;
-  if (cid === undefined)
-    throw new AgentError(
-      'bad-request',
-      `the backup has no pin called ${text}. --only also takes a name with its @, such as ` +
-        `@${text}, or the CID of a pin`,
-    );
-  if (cids.length > 1)
-    throw new AgentError(
-      'bad-request',
-      `${cids.length} pins are called ${text}. Give --only one of their CIDs: ${firstOf(cids, 10)}`,
-    );
-  return { text, type: 'pin', id: cid, path: [] };
+  const parts = text.split('/');
+  for (let count = parts.length; count > 0; count--) {
+    const name = parts.slice(0, count).join('/');
+    const cids = name === '' ? [] : await cidsOfPinName(contents, scope, name);
+    const [cid] = cids;
+    if (cids.length > 1)
+      throw new AgentError(
+        'bad-request',
+        `${cids.length} pins are called ${name}. Give --only one of their CIDs: ${firstOf(cids, 10)}`,
+      );
+    if (cid !== undefined)
+      return { text, type: 'pin', id: cid, path: namesIn(parts.slice(count).join('/')) };
+  }
+  throw new AgentError(
+    'bad-request',
+    `the backup has no pin called ${text}. --only also takes a name with its @, such as ` +
+      `@${text}, or the CID of a pin`,
+  );
 }
 
 /** The paths of losses begin here. */
@@ -85,15 +87,26 @@ async function restorePin(
   if (isNew) await client.putPin({ cid, body: { ...fields, min, max, expiresAt: null } });
   else await client.retryPins({ cid });
   const state = expires ? 'was pinned already, and still expires' : 'was pinned already';
-  return { cid, notes: [isNew ? `is pinned as ${cid}` : `${state}; it has a copy now`] };
+  if (!isNew) return { cid, notes: [`${state}; it has a copy now`] };
+  const publish = `is not marked public; if it was, run 'bellwether pin add ${cid} --public'`;
+  return { cid, notes: [`is pinned as ${cid}`, ...(isOwn ? [publish] : [])] };
 }
 
 /** The last backup may have run after the accident. */
-function hintAtOlder(states: readonly State[], taken: State): string[] {
-  const older = states.slice(states.indexOf(taken) + 1).find(({ isCurrent }) => isCurrent);
-  if (older === undefined) return [];
-  const { id, createdAt } = older.snapshot.manifest;
-  return [`was different at ${createdAt}; --snapshot ${id} restores that`];
+async function hintAtOlder(
+  { contents: { dags } }: Restoring,
+  { path }: Wanted,
+  states: readonly State[],
+  taken: State,
+): Promise<string[]> {
+  const now = await lookUp(dags, taken, path);
+  for (const older of states.slice(states.indexOf(taken) + 1)) {
+    const then = older.isCurrent ? await lookUp(dags, older, path) : 'absent';
+    if (then === 'absent' || then === 'lost' || then.equals(now)) continue;
+    const { id, createdAt } = older.snapshot.manifest;
+    return [`was different at ${createdAt}; --snapshot ${id} restores that`];
+  }
+  return [];
 }
 
 function notesOn({ skipped: [newer], losses, lastWhole }: Restorable, { path }: Wanted): string[] {
@@ -175,8 +188,8 @@ async function attempt(
   const restored = await (listed?.type === 'name'
     ? restoreName(found, listed, { path, mayPublish, settingsFrom })
     : restorePin(found, listed, wanted));
-  const hints =
-    path.length === 0 && restored.notes.includes(unchanged) ? hintAtOlder(states, state) : [];
+  const isUnchanged = restored.notes.includes(unchanged);
+  const hints = isUnchanged ? await hintAtOlder(restoring, wanted, states, state) : [];
   const notes = [...restored.notes, ...hints, ...notesOn(left, wanted)];
   return { left, restored: { ...restored, notes, snapshot }, damage };
 }

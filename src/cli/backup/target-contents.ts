@@ -159,7 +159,7 @@ export function passedOverText({ snapshots }: History): string | null {
 }
 
 /** The snapshot of `--snapshot`, or else all that are not abandoned. */
-function scopeOf(history: History, { snapshot: id }: Options): Scope {
+export function scopeOf(history: History, { snapshot: id }: Options): Scope {
   const { repository, snapshots, unread } = history;
   const given = snapshots.find(({ manifest }) => manifest.id === id);
   const scope = id === undefined ? scopeOfAll(history) : given && exactly(given);

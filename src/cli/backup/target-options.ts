@@ -12,6 +12,7 @@ import { type Workspace, withWorkspace } from '../../backup/workspace.ts';
 import { plural } from '../../base/words.ts';
 import type { Client } from '../../client/index.ts';
 import { isName } from '../../content/formats/name-reference.ts';
+import { pathInside } from '../../content/formats/tar-folder.ts';
 import { cacheFolder, homeFolder } from '../../system/home.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { ExitError } from '../exit-code.ts';
@@ -86,6 +87,10 @@ export async function refuseOwnBucket(client: Client, target: Target, { env }: I
       'set AWS_ENDPOINT_URL and the key for another server',
   );
 }
+
+/** The folders and the file of a path in a name or pin. */
+export const namesIn = (path: string): string[] =>
+  pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
 
 /** The names of `backup --only`, or null. */
 export function onlyNamesOf({ only }: Options): string[] | null {

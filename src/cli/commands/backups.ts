@@ -76,6 +76,10 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
     takes('prune', 'from', 'keepFor', 'dryRun', 'yes');
     return (await import('../backup/prune-target.ts')).pruneTarget(options, io);
   }
+  if (first === 'ls' && second !== undefined && options.from !== undefined) {
+    takes('ls', 'from');
+    return (await import('../backup/list-contents.ts')).listContents(second, options, io);
+  }
   const isInspection = first === 'ls' || first === 'verify';
   if (isInspection && options.from !== undefined && second === undefined) {
     takes(first, 'from');
@@ -120,7 +124,10 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
   const backup = program
     .command('backup')
     .argument('[file]', 'file to write, or one of `ls`, `verify`, `prune` and `schedule`')
-    .argument('[backup-file]', 'the file to verify')
+    .argument(
+      '[backup-file]',
+      'the file to verify; for `ls`: a snapshot, or @NAME[/path] for its changes',
+    )
     .option('--to <target>', 'send what is new, encrypted, to a folder or to s3://BUCKET/PREFIX')
     .option('--from <target>', 'the target for `ls`, `verify` and `prune`')
     .option('--only <@name>', 'with --to: only the content of this name; may be repeated', repeated)
@@ -139,7 +146,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       durationMsOrNever,
     )
     .option('--dry-run', 'for `prune`: delete nothing')
-    .option('--yes', "for `prune`: delete a name's last snapshot")
+    .option('--yes', "for `prune`: delete a name's last snapshot, or a generation in progress")
     .option('--with-blocks', 'for a file: include the blocks of all pins, and fetch missing ones')
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',

@@ -1,0 +1,67 @@
+/** `backup ls SNAPSHOT` and `backup ls @NAME/path`. They need no agent. */
+import { readHistory } from '../../backup/history.ts';
+import { changesOfPath } from '../../backup/path-history.ts';
+import { readList } from '../../backup/snapshot-files.ts';
+import type { ListedName, ListedPin } from '../../backup/snapshots.ts';
+import { type Contents, withContents } from '../../backup/stored-dags.ts';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import { sizeOf } from '../../base/words.ts';
+import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { isPackPin } from '../../wire/pin-kind.ts';
+import type { Outcome } from '../connection.ts';
+import type { Io } from '../io.ts';
+import { tableOf } from '../table.ts';
+import type { Options } from './file-backup.ts';
+import { scopeOf } from './target-contents.ts';
+import { namesIn, withRepository } from './target-options.ts';
+
+async function listSnapshot(contents: Contents, id: string): Promise<Outcome> {
+  const [snapshot] = scopeOf(contents, { snapshot: id }).snapshots;
+  const names: Pick<ListedName, 'name' | 'cid'>[] = [];
+  const pins: Pick<ListedPin, 'name' | 'cid' | 'bytes' | 'labels'>[] = [];
+  for await (const entry of readList(contents, snapshot)) {
+    const { name, cid } = entry;
+    if (entry.type === 'name') names.push({ name, cid });
+    else if (!isPackPin(entry)) pins.push({ name, cid, bytes: entry.bytes, labels: entry.labels });
+  }
+  const rows = [
+    ...names.map(({ name, cid }) => [cid, '', `@${name}`]),
+    ...pins.map(({ name, cid, bytes }) => [cid, bytes === null ? '' : sizeOf(bytes), name]),
+  ];
+  const text = rows.length === 0 ? 'no pins\n' : tableOf(['CID', 'SIZE', 'NAME'], rows, ['SIZE']);
+  return { value: { snapshot: id, names, pins }, text, isData: true };
+}
+
+async function listChanges(contents: Contents, text: string): Promise<Outcome> {
+  const { name, path } = present(nameReferenceOf(text), 'the name of a reference');
+  const found = await changesOfPath(contents, scopeOf(contents, {}), { name, path: namesIn(path) });
+  if (found.length === 0)
+    throw new AgentError(
+      'not-found',
+      `no snapshot in ${contents.repository.target.shown} has ${text}`,
+    );
+  const changes = found.map(({ snapshot: { manifest }, change, cid }) => ({
+    snapshot: manifest.id,
+    createdAt: manifest.createdAt,
+    change,
+    cid,
+  }));
+  const rows = changes.map(({ snapshot, change, cid }) => [snapshot, change, cid ?? '']);
+  const isUnsure = changes.some(({ change }) => change === 'unknown') || contents.unread.length > 0;
+  return {
+    value: { path: text, changes },
+    text: tableOf(['SNAPSHOT', 'CHANGE', 'CID'], rows),
+    isData: true,
+    lacks: isUnsure
+      ? `some snapshots lack ${text} or can't be read, so changes may be missing`
+      : null,
+  };
+}
+
+export const listContents = (what: string, options: Options, io: Io): Promise<Outcome> =>
+  withRepository(options, io, async ({ repository, workspace }) =>
+    withContents(await readHistory(repository, workspace.folder), workspace, (contents) =>
+      what.startsWith('@') ? listChanges(contents, what) : listSnapshot(contents, what),
+    ),
+  );
