@@ -79,7 +79,10 @@ const disksStalled = (situation: VoterSituation): Incident[] =>
     if (detail === undefined) return [];
     const effect = isVoter ? ', so its vote does not count' : '';
     const fault = `On ${name}, ${detail}${effect}.`;
-    const remedy = 'Check that disk and its mount. The node works again as soon as the disk does.';
+    const action = /ENOSPC|EDQUOT/.test(detail)
+      ? 'Free space there'
+      : 'Check that disk and its mount';
+    const remedy = `${action}. The node works again as soon as the disk does.`;
     return incidentOf(situation, { code: 'disk-stalled', nodes: [name] }, [fault, remedy]);
   });
 

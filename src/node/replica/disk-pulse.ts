@@ -2,6 +2,7 @@
  * Syncs a small file beside the log now and then. A resting node writes nothing else, so a disk
  * that hangs or fails would show only when the next write needs it.
  */
+import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCode } from '../../base/error.ts';
@@ -10,8 +11,10 @@ import { systemCode } from '../../base/error.ts';
 const periodTicks = 10;
 const hangTicks = 10;
 const failuresMax = 2;
-/** Other errors, such as a full disk or a lack of descriptors, have their own reasons. */
-const diskErrors = ['EIO', 'EROFS', 'ESTALE'];
+/** Other errors, such as a lack of descriptors, have their own reasons. */
+const diskErrors = ['EIO', 'EROFS', 'ESTALE', 'ENOSPC', 'EDQUOT'];
+/** About what a small entry adds to the log and the catalog. */
+const pulseBytes = 16 * 1024;
 
 export interface DiskPulse {
   /** Called every second. */
@@ -27,20 +30,28 @@ export interface PulseFile {
   close(): void;
 }
 
-/** The file is unlinked at once, so no start or backup ever meets it. */
+/**
+ * The file is unlinked at once, so no start or backup ever meets it. It is emptied after each
+ * write, because a full disk still takes a write in place.
+ */
 export function pulseFileIn(dir: string): PulseFile {
   const path = join(dir, 'pulse.snapshot');
   let handle: FileHandle | null = null;
-  let count = 0;
   return {
     write: async () => {
       if (handle === null) {
         handle = await open(path, 'w', 0o600);
         await unlink(path);
       }
-      count += 1;
-      await handle.write(String(count), 0);
-      await handle.datasync();
+      try {
+        // Random bytes, which a file system can't compress. A short write is continued.
+        const bytes = randomBytes(pulseBytes);
+        for (let at = 0; at < pulseBytes; )
+          at += (await handle.write(bytes, at, pulseBytes - at, at)).bytesWritten;
+        await handle.datasync();
+      } finally {
+        await handle.truncate(0);
+      }
     },
     close: () => void handle?.close().catch(() => undefined),
   };

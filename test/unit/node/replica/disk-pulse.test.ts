@@ -42,7 +42,7 @@ test('a write that hangs is reported after ten seconds, until it ends', async ()
 test.each([
   ['EIO', 'fails every write with EIO'],
   ['EROFS', 'fails every write with EROFS'],
-  ['ENOSPC', null],
+  ['ENOSPC', 'fails every write with ENOSPC'],
   ['EMFILE', null],
 ])('two writes that fail with %s give %s, until one succeeds', async (code, trouble) => {
   let isBroken = true;

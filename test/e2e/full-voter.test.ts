@@ -1,0 +1,42 @@
+/** The disk of a voter fills up while the cluster rests, so that no write shows it. */
+import { expect, onTestFinished, test } from 'vitest';
+import { needs } from '../machine.ts';
+import { createCluster } from './cluster.ts';
+import { runCommand } from './command.ts';
+import { fill, makeRoom, pathInside } from './small-disk.ts';
+
+const deadline = { timeout: 90_000, interval: 200 };
+
+test('a witness with a full disk stops counting, and counts again with room', async (context) => {
+  needs('mounts of its own for a process (unshare --mount)', context);
+  const cluster = await createCluster({
+    names: ['master-1', 'master-2', 'witness-1'],
+    diskMegabytes: 400,
+    logLevel: 'warn',
+    configOf: () => ({ index: { enabled: false } }),
+  });
+  onTestFinished(cluster.stop);
+  cluster.startAll();
+  await cluster.leads('master-1');
+  await cluster.voters(3);
+  const status = () => cluster.status('master-1');
+  const indexes: unknown[] = [];
+  async function rests(): Promise<boolean> {
+    indexes.unshift((await status())?.log.lastIndex);
+    return indexes[0] === indexes[25];
+  }
+  await expect.poll(rests, deadline).toBe(true);
+  const witness = cluster.node('witness-1');
+  const disk = pathInside(witness.pid() ?? 0, witness.data);
+  fill(disk, 0);
+
+  await expect.poll(status, deadline).toMatchObject({ election: { failureTolerance: 0 } });
+  const incident = { severity: 'critical', nodes: ['witness-1'] };
+  const incidents = async () => (await status())?.incidents;
+  await expect.poll(incidents, deadline).toContainEqual(expect.objectContaining(incident));
+  const stop = ['safe-to-stop', '--url', cluster.node('master-2').url];
+  expect(await runCommand(cluster.program, stop)).toMatchObject({ exit: 9 });
+
+  makeRoom(disk);
+  await cluster.voters(3, 120_000);
+});
