@@ -104,6 +104,19 @@ export function registerLoop(name: string): LoopEntry {
   };
 }
 
+/** For work that a timer or an event starts. Records how one run ends, and passes that on. */
+export async function recorded<T>(entry: LoopEntry, run: () => Promise<T>): Promise<T> {
+  const begunMs = performance.now();
+  try {
+    const result = await run();
+    entry.succeeded(performance.now() - begunMs);
+    return result;
+  } catch (thrown) {
+    entry.failed(performance.now() - begunMs, thrown);
+    throw thrown;
+  }
+}
+
 export const loopRecords = (): LoopRecord[] =>
   [...records.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 

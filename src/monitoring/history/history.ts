@@ -6,6 +6,7 @@ import { AgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { within } from '../../system/deadline.ts';
+import { recorded, registerLoop } from '../../system/loop-registry.ts';
 import { createMutex } from '../../system/mutex.ts';
 import type { HistoryQuery, Point } from '../api.ts';
 import type { HistoryFunctions, HistoryInput } from './history-process.ts';
@@ -41,6 +42,7 @@ export function createHistory({ dir, bytesMax, wallMs, onFailure }: HistoryDeps)
   });
   // The child removes the journal after reading it, so nothing may be appended meanwhile.
   const exclusive = createMutex();
+  const entry = registerLoop('write-history');
   let waiting = 0;
 
   async function queued<T>(work: () => Promise<T>): Promise<T> {
@@ -64,7 +66,7 @@ export function createHistory({ dir, bytesMax, wallMs, onFailure }: HistoryDeps)
 
   const report = (error: unknown): void => onFailure('the history was not written', error);
   return {
-    record: (sample) => queued(() => append(sample)).catch(report),
+    record: (sample) => recorded(entry, () => queued(() => append(sample))).catch(report),
     points: (query) => {
       const answer = queued(async () => {
         // On a full disk the older points can still be read.
@@ -73,6 +75,9 @@ export function createHistory({ dir, bytesMax, wallMs, onFailure }: HistoryDeps)
       });
       return within(callMsMax, 'the history', answer);
     },
-    stop: () => child.stop(),
+    stop: () => {
+      entry.remove();
+      return child.stop();
+    },
   };
 }

@@ -5,6 +5,7 @@
  */
 import type { LogIndex } from '../../base/brand.ts';
 import type { Event, Status } from '../../consensus/api.ts';
+import { type LoopEntry, recorded, registerLoop } from '../../system/loop-registry.ts';
 import { type Cancel, every } from '../../system/ticks.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
@@ -35,6 +36,7 @@ export interface CompactionDeps {
 
 export function createCompaction(deps: CompactionDeps): Compaction {
   let cancel: Cancel | undefined;
+  let entry: LoopEntry | null = null;
   let running: Promise<void> | null = null;
   let lastIndex: LogIndex = 0;
   /** The smallest size of the log since the last compaction. */
@@ -57,8 +59,10 @@ export function createCompaction(deps: CompactionDeps): Compaction {
 
   return {
     start: () => {
+      const own = registerLoop('compact-log');
+      entry = own;
       cancel = every(checkMs, () => {
-        running ??= check()
+        running ??= recorded(own, check)
           .catch((error: unknown) => deps.onFailure('the log was not compacted', error))
           .finally(() => {
             running = null;
@@ -68,6 +72,7 @@ export function createCompaction(deps: CompactionDeps): Compaction {
     stop: async () => {
       cancel?.();
       await running;
+      entry?.remove();
     },
   };
 }

@@ -11,6 +11,7 @@ import type { AppliedResult } from '../../catalog/api.ts';
 import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
 import type { CatalogStore, LogStore } from '../../store/api.ts';
 import { atMost } from '../../system/deadline.ts';
+import { type LoopEntry, recorded, registerLoop } from '../../system/loop-registry.ts';
 import { type Cancel, every } from '../../system/ticks.ts';
 import { looksLikeEdit } from '../../wire/edit-command.ts';
 import type { Entry } from '../../wire/entry.ts';
@@ -313,9 +314,10 @@ export function createFolderWatch(deps: {
 }): FolderWatch {
   let cancel: Cancel | undefined;
   let checking: Promise<void> | null = null;
+  let entry: LoopEntry | null = null;
   const check = (): void => {
-    checking ??= deps.storage
-      .checkFolder()
+    entry ??= registerLoop('check-log-folder');
+    checking ??= recorded(entry, () => deps.storage.checkFolder())
       .catch((error: unknown) => deps.onFailure('the log folder could not be checked', error))
       .finally(() => {
         checking = null;
@@ -328,6 +330,7 @@ export function createFolderWatch(deps: {
     stop: async () => {
       cancel?.();
       await checking;
+      entry?.remove();
     },
   };
 }

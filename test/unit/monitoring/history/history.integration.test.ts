@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createHistory } from '../../../../src/monitoring/history/history.ts';
+import { loopRecords } from '../../../../src/system/loop-registry.ts';
 
 const nowMs = 1_800_000_000_000;
 const query = { metric: 'pins', node: null, fromMs: nowMs, toMs: nowMs + 60_000, stepMs: 10_000 };
@@ -36,4 +37,16 @@ test('samples survive a restart, a full journal is emptied, and damage is overco
   const third = open();
   await third.record({ atMs: nowMs + 20_000, nodes: { '': { pins: 3 } } });
   expect(await third.points(query)).toEqual([[nowMs + 20_000, 3]]);
+});
+
+test('a sample that is not written is a failure in the registry of loops', async () => {
+  const parent = mkdtempSync(join(tmpdir(), 'bellwether-history-'));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const dir = join(parent, 'history');
+  writeFileSync(dir, 'no folder');
+  const history = createHistory({ dir, bytesMax: 4e6, wallMs: () => nowMs, onFailure: () => {} });
+  onTestFinished(history.stop);
+  await history.record({ atMs: nowMs, nodes: {} });
+  const failure = { name: 'write-history', failures: 1 };
+  expect(loopRecords()).toContainEqual(expect.objectContaining(failure));
 });

@@ -54,9 +54,10 @@ test('a stop fails the open requests and all later ones', async () => {
 
 test("a machine's rounds are in the registry of loops until it stops", async () => {
   const driver = start(() => Promise.reject(new AgentError('damaged', 'a bad page')));
+  const own = () => loopRecords().filter(({ name }) => name === 'double');
   await expect
-    .poll(loopRecords)
+    .poll(own)
     .toMatchObject([{ name: 'double', runs: 1, failures: 1, lastError: { detail: 'a bad page' } }]);
   driver.stop(new AgentError('not-leader', 'the term has ended'));
-  expect(loopRecords()).toEqual([]);
+  expect(own()).toEqual([]);
 });
