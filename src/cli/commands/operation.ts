@@ -87,7 +87,10 @@ function drainText(state: Drain): string {
       ? 'how many pins rely on it is not known'
       : `${plural(pinsAtRisk, 'pin relies', 'pins rely')} on it`;
   const placed = allocated === null ? '' : `, ${allocated} are allocated`;
-  const rules = state.pinsBound ? `; ${boundText(state.pinsBound)}: change them` : '';
+  const remedy =
+    `'bellwether pin ls --node ${name}' lists its pins, and 'pin add CID --anywhere' removes ` +
+    "a rule, also that of a name's old version";
+  const rules = state.pinsBound ? `; ${boundText(state.pinsBound)}: change them. ${remedy}` : '';
   const sole = (state.soleStates ?? []).map((one) => `; ${soleStateText(one)}`).join('');
   return `${name} is draining: ${lead}${relying}${placed}${rules}${sole}\n`;
 }
