@@ -5,9 +5,10 @@
  */
 
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
+import { findOnPath, programs } from '../daemons/binaries.ts';
 import { homeDirOf } from '../daemons/daemon-context.ts';
 import { filecoinStopMs } from '../daemons/timeouts.ts';
 import type { Config } from '../node/config/config.ts';
@@ -15,6 +16,7 @@ import { readState } from '../operations/update/state.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
 import { ownRelease } from '../system/release.ts';
 import { type RunResult, tryRun } from '../system/run.ts';
+import { watchdogVariable } from '../system/watchdog.ts';
 import { daemonTypes } from '../wire/enums.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
@@ -41,7 +43,9 @@ export const isStartedAgain = (exit: number): boolean => !finalExits.includes(ex
 
 /** Variables that the agent does not read, or that are already among the options. */
 const notPassedOn = new Set(
-  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID', 'LAUNCHER'].map((name) => `BELLWETHER_${name}`),
+  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID', 'LAUNCHER']
+    .map((name) => `BELLWETHER_${name}`)
+    .concat(watchdogVariable),
 );
 /** Other programs' variables that the agent reads. They may hold passwords. */
 export const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;
@@ -113,6 +117,8 @@ function mountLines({ options, folders = [] }: Service): string {
 
 export const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
 
+const unitOf = ({ name }: Service): string => `bellwether-${name}.service`;
+
 const environmentFileOf = ({ name }: Service, units: string): string =>
   join(units, `bellwether-${name}.env`);
 
@@ -122,6 +128,31 @@ const environmentText = ({ env }: Service): string =>
     .filter(([name, value]) => value && isSecret(name, value))
     .map(([name, value]) => `${name}="${textOf(name, value).replace(/["\\`$]/g, '\\$&')}"\n`)
     .join('');
+
+const systemPath = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+
+/** Adds the folders in which the installing command finds daemons, if systemd would not. */
+function pathLines({ env }: Service): string[] {
+  const folders = Object.values(programs)
+    .flat()
+    .flatMap((name) => findOnPath(name, env) ?? [])
+    .map((path) => resolve(dirname(path)))
+    .filter((folder) => !systemPath.includes(folder));
+  if (folders.length === 0) return [];
+  const path = [...new Set([...folders, ...systemPath])].join(':');
+  return [`Environment=${unitArgument(`PATH=${path}`)}\n`];
+}
+
+/**
+ * Runs when the agent has ended, and ends its daemons unless a restart follows. systemd runs
+ * nothing for a stop between two starts, so the pause before the restart is here. `$0` is the unit.
+ */
+const afterAgent = [
+  'case $SERVICE_RESULT:$EXIT_STATUS in success:*) exit 0 ;;',
+  `${finalExits.map((exit) => `exit-code:${exit}`).join('|')}) ;;`,
+  '*) sleep 2; systemctl list-jobs --no-legend "$0" | grep -q " stop " || exit 0 ;; esac;',
+  'trap "" TERM; exec systemctl kill "$0"',
+].join(' ');
 
 export function unitText(
   service: Service,
@@ -133,6 +164,7 @@ export function unitText(
   const variables = Object.entries(service.env)
     .filter(([name, value]) => value && isOwnVariable(name) && !isSecret(name, value))
     .map(([name, value]) => `Environment=${unitArgument(`${name}=${textOf(name, value)}`)}\n`);
+  const stopPost = ['-c', afterAgent, unitOf(service)].map(commandArgument).join(' ');
   const user = service.user === undefined ? '' : `User=${service.user}\n`;
   // The daemons are in the unit's control group and outlive an agent that dies: systemd ends the
   // agent alone, and leaves a daemon that ran out of memory to it.
@@ -145,12 +177,17 @@ ${mountLines(service)}
 [Service]
 ExecStart=${command}
 EnvironmentFile=-${environmentFileOf(service, units).replaceAll('%', '%%')}
-${user}${variables.join('')}Restart=on-failure
-RestartSec=2
+${user}${[...variables, ...pathLines(service)].join('')}Restart=on-failure
+ExecStopPost=-+/bin/sh ${stopPost}
 RestartPreventExitStatus=${finalExits.join(' ')}
 TimeoutStopSec=${filecoinStopMs / 1000 + 20}
 KillMode=process
 OOMPolicy=continue
+# The agent arms the watchdog once it has started.
+Environment=${watchdogVariable}=%t/systemd/notify
+UnsetEnvironment=NOTIFY_SOCKET
+NotifyAccess=all
+WatchdogSignal=SIGKILL
 
 [Install]
 WantedBy=multi-user.target
@@ -232,7 +269,7 @@ export async function installService(
   io: Pick<Io, 'out'>,
   systemd = systemdHere,
 ): Promise<void> {
-  const unit = `bellwether-${service.name}.service`;
+  const unit = unitOf(service);
   const start = `${programText()} ${agentArguments(service).map(shellArgument).join(' ')}`;
   const path = join(systemd.units, unit);
   const isActive = async (): Promise<boolean> =>

@@ -14,6 +14,8 @@ export interface TimeOfDay {
 /** Its time is local. */
 export interface NightlyJob extends TimeOfDay {
   readonly command: readonly string[];
+  /** Succeeds once the agent knows a leader. */
+  readonly probe: readonly string[];
   /** null: nothing is ever deleted. */
   readonly prune: readonly string[] | null;
   readonly variables: Readonly<Record<string, string>>;
@@ -90,7 +92,9 @@ function mountUnitsOf(path: string): string[] {
  * With `RequiresMountsFor`, a mount that times out would cancel the script and its further tries.
  * `WantsMountsFor` needs systemd 256.
  */
-export function serviceText({ needs, user }: NightlyJob, paths: JobPaths): string {
+export function serviceText({ needs, user, probe }: NightlyJob, paths: JobPaths): string {
+  // A missed backup is made up for at boot, while the agents are still starting.
+  const waiting = 'for _ in $(seq 60); do "$@" >/dev/null 2>&1 && break; sleep 2; done';
   const awaited = ['network-online.target', ...new Set(needs.flatMap(mountUnitsOf))].join(' ');
   return `[Unit]
 Description=Bellwether nightly backup
@@ -99,6 +103,7 @@ After=${awaited}
 
 [Service]
 Type=oneshot
+ExecStartPre=-/bin/sh ${['-c', waiting, 'sh', ...probe].map(commandArgument).join(' ')}
 ExecStart=/bin/sh ${commandArgument(paths.script)}
 EnvironmentFile=${paths.variables.replaceAll('%', '%%')}
 ${user === null ? '' : `User=${user}\n`}Nice=10

@@ -180,7 +180,10 @@ export async function installSchedule(options: Options, io: Io, given?: Machine)
       await openOrInitRepository(target, { passphrase, clusterId });
       const folders = isBucket(target) ? [] : [target.shown];
       for (const folder of folders) await prepareFolder(folder, user);
-      const shared = wordsOf([...Object.entries(files), ['--url', options.url]]);
+      const { '--key-file': keyFile, ...ofAgent } = files;
+      const connection = wordsOf([...Object.entries(ofAgent), ['--url', options.url]]);
+      const shared = [...wordsOf([['--key-file', keyFile]]), ...connection];
+      const probe = [...program, 'leader', ...connection];
       const limits = wordsOf([
         ['--limit-rate', options.limitRate && `${options.limitRate}B`],
         ...(only ?? []).map((name) => ['--only', `@${name}`]),
@@ -204,7 +207,10 @@ export async function installSchedule(options: Options, io: Io, given?: Machine)
       const needs = [...folders, ...read]
         .filter((path) => existsSync(path))
         .map((path) => realpathSync(path));
-      const where = await installJob({ command, prune, variables, needs, user, ...time }, machine);
+      const where = await installJob(
+        { command, probe, prune, variables, needs, user, ...time },
+        machine,
+      );
       const pruning = keepFor === null ? '' : `, and prunes what is older than ${keepFor}`;
       return {
         value: { target: target.shown, at: timeOf(time), command, pruneCommand: prune },

@@ -21,6 +21,7 @@ import { trialVariable } from '../../operations/update/state.ts';
 import { fileStamp } from '../../system/file-stamp.ts';
 import { optimizeOnlyHotCode } from '../../system/heap-flags.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
+import { startWatchdog } from '../../system/watchdog.ts';
 import { leaveDeletedFolder } from '../../system/working-folder.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
@@ -248,8 +249,11 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
   const endDuties = inPod?.startDuties(agent, config, io);
   // Until then Node keeps a copy of each cached file, 3 MB in all.
   flushCompileCache();
+  let endWatchdog = async (): Promise<void> => undefined;
+  let isEnding = false;
   const started = agent.start().then(
     () => {
+      if (ownsProcess(io) && !isEnding) endWatchdog = startWatchdog(process.env);
       if (ownsProcess(io)) {
         limitYoungGeneration();
         optimizeOnlyHotCode();
@@ -269,8 +273,9 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
     io.err(`bellwether: the stop took more than ${stopMsMax / 1000} s; ending\n`);
     process.exit(exitCodes.failure);
   }, stopMsMax).unref();
+  isEnding = true;
   endDuties?.();
-  await agent.stop(end.reason);
+  await Promise.all([endWatchdog(), agent.stop(end.reason)]);
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) throw end.thrown;

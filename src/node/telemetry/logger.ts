@@ -9,6 +9,7 @@ import pino, { type Logger } from 'pino';
 import { eventText } from '../../wording/event-text.ts';
 import type { Config } from '../config/config.ts';
 import type { EventLog } from './event-log.ts';
+import { isJournal, journalLine } from './journal.ts';
 
 const bytesWaitingMax = 1024 * 1024;
 const stderr = 2;
@@ -125,9 +126,14 @@ export function createAgentLog(config: Config, events: EventLog): Logger {
   const output = createOutput(stderr);
   const isReadable = isatty(stderr);
   const hasColour = !process.env.NO_COLOR && process.env.TERM !== 'dumb';
+  const hasPriority = isJournal(stderr, process.env);
+  function writeLine(json: string): void {
+    if (isReadable) output.write(readableLine(json, hasColour));
+    else output.write(hasPriority ? journalLine(json) : json);
+  }
   const logger = pino(
     { level: config.logLevel, base: { node: config.nodeId } },
-    isReadable ? { write: (line) => output.write(readableLine(line, hasColour)) } : output,
+    { write: writeLine },
   );
   events.onEvent((event) => {
     const level = levels[event.type] ?? 'debug';

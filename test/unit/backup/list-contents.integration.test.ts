@@ -1,7 +1,7 @@
 /** `backup ls` with a snapshot, and with a path. */
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { fakeCluster, packsOf } from './fake-cluster.ts';
+import { type Files, fakeCluster, packsOf } from './fake-cluster.ts';
 
 test('a snapshot lists its names and pins, also those that were removed since', async () => {
   const fake = await fakeCluster();
@@ -22,7 +22,7 @@ test('a snapshot lists its names and pins, also those that were removed since', 
 test('a path lists the snapshots in which it changed, and no others', async () => {
   const fake = await fakeCluster();
   const [one, two, other] = [fake.file(1), fake.file(2), fake.file(3)];
-  const states = [
+  const states: (Files | null)[] = [
     { other },
     { other, 'f/doc': one },
     { 'f/doc': one },

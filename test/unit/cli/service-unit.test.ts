@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import {
   checkService,
   foldersOf,
@@ -81,6 +81,7 @@ test('variables that configure the agent go along, those of commands and the tok
     'Environment=BELLWETHER_HTTP_PORT=9312',
     'Environment="BELLWETHER_ZONE=5%% $x"',
     `Environment=BELLWETHER_NETWORK_KEY_FILE=${resolve('net.key')}`,
+    'Environment=BELLWETHER_WATCHDOG_SOCKET=%t/systemd/notify',
   ]);
 });
 
@@ -155,6 +156,16 @@ test('the end of the agent, or of one daemon for want of memory, takes no other 
   const lines = unitOf({});
   expect(lineOf(lines, 'KillMode')).toBe('process');
   expect(lineOf(lines, 'OOMPolicy')).toBe('continue');
+});
+
+test("a daemon's folder goes along if it is not on systemd's PATH", () => {
+  const folder = mkdtempSync(join(tmpdir(), 'bellwether-path-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const pathOf = () =>
+    unitOf({ env: { PATH: `/absent:${folder}` } }).find((line) => line.includes('=PATH='));
+  expect(pathOf()).toBeUndefined();
+  symlinkSync(process.execPath, join(folder, 'ipfs'));
+  expect(pathOf()).toMatch(`Environment=PATH=${folder}:/usr/local/sbin:`);
 });
 
 test('the service runs as the given user, and otherwise as root', () => {

@@ -19,6 +19,7 @@ const name = 'bellwether-nightly-backup';
 const job: NightlyJob = {
   command: ['/opt/my node', 'backup', '--to', '/mnt/100%'],
   variables: { AWS_SECRET_ACCESS_KEY: secret },
+  probe: ['/opt/my node', 'leader'],
   prune: null,
   needs: [],
   user: null,
@@ -42,6 +43,7 @@ test('with systemd it is a timer, and only a closed file has the credentials', a
   const service = readFileSync(join(machine.units, `${name}.service`), 'utf8');
   const script = join(machine.etc, `${name}.sh`);
   expect(service).toContain(`ExecStart=/bin/sh ${script}\n`);
+  expect(service).toMatch(/^ExecStartPre=-.* sh "\/opt\/my node" leader$/m);
   expect(readFileSync(script, 'utf8')).toContain("'/opt/my node' backup --to /mnt/100%;");
   expect(service).toContain('User=ann\n');
   expect(service + readFileSync(script)).not.toContain('ecret');
