@@ -2,7 +2,7 @@
 // package wants a build of exactly its own version, which for macOS often does not exist. It
 // ignores `npm install --os --cpu`, and fails under npm 11's `--allow-scripts`. Runs on Node 20.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** @param {string} root */
@@ -50,6 +50,8 @@ export function installNode(root, os, cpu) {
     if (status !== 0) return null;
     const node = join(folder, 'bin/node');
     renameSync(join(work, 'node_modules', name, 'bin/node'), node);
+    const licence = join(work, 'node_modules', name, 'LICENSE');
+    if (existsSync(licence)) renameSync(licence, join(folder, 'LICENSE'));
     return node;
   } finally {
     rmSync(work, { recursive: true, force: true });
