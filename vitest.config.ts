@@ -98,6 +98,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['s3', /^test\/s3\//, slowAgents],
   ['ipfs-network', /^test\/ipfs-network\//, slowAgents],
   ['sites', /^test\/sites\//, slowAgents],
+  ['systemd', /^test\/systemd\//, slowAgents],
   ['month', /^test\/month\//, slowAgents],
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
