@@ -30,6 +30,7 @@ import type { AssumedMember } from './what-if-rules.ts';
 /** Planning yields to the event loop after this long. */
 const sliceMs: Ms = 2;
 const waitingMax = 32;
+const countsMax = 3;
 const silentMsMin: Ms = 3000;
 
 export type Outcome = Answer<'LossOutcome'>;
@@ -164,33 +165,51 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     });
   }
 
+  async function outcomeNow(
+    known: readonly (Certificate & Tagged)[],
+    lose: string[],
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const members = known.map((member) => assume(member, lose));
+    const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
+    const gone = members
+      .filter(({ isGone }) => isGone)
+      .map(({ peerId }): Gone => ({ peer: peerId, part: 'machine' }));
+    const facts = deps.view.facts();
+    const evidenceAgeMs = deps.view.evidenceAgeMs();
+    const { hasQuorum, leader, failureTolerance, endedServices } = outcomeOf(facts, gone);
+    const { sums, knowsGaps, sizeNotes } = await queued(() =>
+      countPins(createPinTally(members, gone, leader !== null), signal),
+    );
+    const pinNotes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
+    return {
+      lose,
+      alreadyDown: down.map(({ name }) => name).sort(),
+      quorum: hasQuorum,
+      leader: members.find(({ peerId }) => peerId === leader)?.name ?? null,
+      failureTolerance,
+      ...sums,
+      daemonsLost: endedServices.map(({ type }) => type),
+      evidenceAgeMs,
+      notes: [...voterNotesOf(facts, members, evidenceAgeMs), ...pinNotes],
+    };
+  }
+
   return {
     lose: async (loss, signal) => {
       const known = await deps.members();
       const lose = lostNames(loss, known);
-      const members = known.map((member) => assume(member, lose));
-      const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
-      const gone = members
-        .filter(({ isGone }) => isGone)
-        .map(({ peerId }): Gone => ({ peer: peerId, part: 'machine' }));
-      const facts = deps.view.facts();
-      const evidenceAgeMs = deps.view.evidenceAgeMs();
-      const { hasQuorum, leader, failureTolerance, endedServices } = outcomeOf(facts, gone);
-      const { sums, knowsGaps, sizeNotes } = await queued(() =>
-        countPins(createPinTally(members, gone, leader !== null), signal),
-      );
-      const pinNotes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
-      return {
-        lose,
-        alreadyDown: down.map(({ name }) => name).sort(),
-        quorum: hasQuorum,
-        leader: members.find(({ peerId }) => peerId === leader)?.name ?? null,
-        failureTolerance,
-        ...sums,
-        daemonsLost: endedServices.map(({ type }) => type),
-        evidenceAgeMs,
-        notes: [...voterNotesOf(facts, members, evidenceAgeMs), ...pinNotes],
-      };
+      const basis = (): string =>
+        known
+          .map((member) => assume(member, lose))
+          .map(({ isGone, isUnknown }) => `${isGone} ${isUnknown}`)
+          .join();
+      // A member may fail while the pins are counted. The sums would then contradict the notes.
+      for (let counts = 1; ; counts++) {
+        const before = basis();
+        const outcome = await outcomeNow(known, lose, signal);
+        if (basis() === before || counts === countsMax) return outcome;
+      }
     },
     add: async (newcomer, signal) => {
       const storing = (await deps.members())

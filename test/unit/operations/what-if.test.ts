@@ -113,6 +113,20 @@ test.each<[string, Setting, object]>([
   expect(await whatIf(lose, setting)).toMatchObject(outcome);
 });
 
+test('copies that stop counting while the pins are counted are not in the sums', async () => {
+  const unknown: { node: string; peerId: string; cause: string }[] = [];
+  const pins = [pinRecord('a', ['w1', 'w2'], { min: 2, max: 2 })];
+  const setting = {
+    pins,
+    unknown,
+    get gaps() {
+      unknown[0] = { node: 'w2', peerId: 'w2', cause: 'content-down' };
+      return [];
+    },
+  };
+  expect(await whatIf('w1', setting)).toMatchObject({ pinsLost: 1 });
+});
+
 test('a cut link is named, unless one of its ends is lost', async () => {
   const setting: Setting = { voters: ['m1', 'm2', 'w1'], facts: { cuts: [['w1', 'm2']] } };
   const notes = ['m2 and w1 have no link to each other'];
