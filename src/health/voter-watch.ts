@@ -44,7 +44,7 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
   const isRunning = (peer: PeerId): boolean =>
     ['alive', 'suspect'].includes(deps.stateOf(peer) ?? '');
 
-  /** A blocked link can make its peer look failed, also before the first check of that path. */
+  /** A blocked link can make its peer look failed, and cost its vote, before the first check. */
   function targets(): PeerId[] {
     const { voters, members } = directory.configuration();
     if (!voters.includes(self)) return [];
@@ -55,8 +55,11 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
       .sort((a, b) => b.rank - a.rank)
       .map(({ peerId }) => peerId)
       .filter((peer) => deps.stateOf(peer) !== 'left');
-    const standbys = others.filter((peer) => !voters.includes(peer) && isRunning(peer));
-    const direct = leads ? standbys.slice(0, standbysMax) : [];
+    const standbys = leads ? others.filter((peer) => !voters.includes(peer)) : [];
+    const direct = [
+      ...standbys.filter(isRunning).slice(0, standbysMax),
+      ...standbys.filter((peer) => !isRunning(peer)).slice(0, standbysMax),
+    ];
     return others.filter(
       (peer) => voters.includes(peer) || direct.includes(peer) || isNarrow(peer),
     );

@@ -9,7 +9,7 @@ test.each([
   { state: 'failed', isVoter: true, isFound: true },
   { state: 'left', isVoter: true, isFound: false },
   { state: 'alive', isVoter: false, isFound: true },
-  { state: 'failed', isVoter: false, isFound: false },
+  { state: 'failed', isVoter: false, isFound: true },
 ] as const)('the leader and a member behind a small MTU: %o', async (how) => {
   vi.useFakeTimers();
   const members = ['a', 'b'].map((peerId) => ({ peerId, votes: true, rank: 1 }));
