@@ -166,7 +166,8 @@ test('the stop hook holds a stop until another voter is back', async () => {
   await m2.sh('systemctl daemon-reload');
   await m3.sh(`systemctl stop ${unitOf(m3)}`);
   await m2.sh(`systemctl stop --no-block ${unitOf(m2)}`);
-  await poll(() => m2.sh(`journalctl -u ${unitOf(m2)} -o cat`)).toContain('the quorum is 2');
+  await poll(() => property(m2, 'SubState')).toBe('stop');
+  expect(await m2.sh('bellwether safe-to-stop 2>&1 || true')).toContain('the quorum is 2');
   await m1.sh('echo narwhal | bellwether add - --name n --min 1');
   expect(await property(m2, 'SubState')).toBe('stop');
   await m3.sh(`systemctl start ${unitOf(m3)}`);
