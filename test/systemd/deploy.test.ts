@@ -177,7 +177,7 @@ test('the stop hook holds a stop until another voter is back', async () => {
 });
 
 test('after a reboot of all three the cluster is whole, and a missed backup is made', async () => {
-  await m1.sh('echo secret-passphrase >key; mkdir /srv/target');
+  await m1.sh('echo secret-passphrase >key; chmod 600 key; mkdir /srv/target');
   await run(m1, 'backup schedule --to /srv/target --key-file key');
   const timer = await m1.sh('basename /etc/systemd/system/bellwether*.timer .timer');
   await m1.sh(`touch -d '2 days ago' /var/lib/systemd/timers/stamp-${timer}.timer`);
