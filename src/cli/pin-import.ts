@@ -168,10 +168,10 @@ export async function importPins(context: Context): Promise<void> {
     throw new ExitError('usage', 'the input has no pins; did the command that writes it fail?');
   const { pinned, skipped, bad, partial } = counts;
   const lacking = partial === 0 ? '' : ` (${partial} without a name or label)`;
+  const imported = `${plural(pinned, 'pin')} imported${lacking}`;
   print(
     { ...counts, errors },
-    () =>
-      `${plural(pinned, 'pin')} imported${lacking}, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
+    () => `${imported}, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
   );
   if (bad > 0)
     throw new ExitError('failure', `${plural(bad, 'line was', 'lines were')} not imported`);

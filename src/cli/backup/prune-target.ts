@@ -1,4 +1,4 @@
-/** `backup prune` shows what it will delete, and asks before it harms a name or a running backup. */
+/** `backup prune` shows what it will delete, and asks if that harms a name or a running backup. */
 import { readHistory } from '../../backup/history.ts';
 import { bytesOfGeneration, bytesOfGenerations, currentOf } from '../../backup/layout.ts';
 import { filesToDelete, prune } from '../../backup/prune.ts';

@@ -55,7 +55,8 @@ async function pinCalled({ contents, scope }: Restoring, text: string): Promise<
     if (cids.length > 1)
       throw new AgentError(
         'bad-request',
-        `${cids.length} pins are called ${name}. Give --only one of their CIDs: ${firstOf(cids, 10)}`,
+        `${cids.length} pins are called ${name}. Give --only one of their CIDs: ` +
+          firstOf(cids, 10),
       );
     if (cid !== undefined)
       return { text, type: 'pin', id: cid, path: namesIn(parts.slice(count).join('/')) };

@@ -44,7 +44,7 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
   let isList = false;
   /** The paths of this document's other arrays that have turned out to be lists. */
   const foundPaths = new Set<string>();
-  /** The first items of a doubtful list. They are none if a later field shows that it is a pin's. */
+  /** The first items of a doubtful list. They are none if a later field shows it is a pin's. */
   let heldBack: Item[] = [];
 
   function take(value: unknown): void {

@@ -3,12 +3,12 @@
  * unreachable one would otherwise take the full handshake timeout.
  */
 import { BlockList, isIP } from 'node:net';
+import os from 'node:os';
 import type { Address } from '@libp2p/interface';
 import { isLoopback, isPrivate } from '@libp2p/utils';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerId } from '../../base/brand.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
-import { networkInterfaces } from '../../system/network-interfaces.ts';
 
 /** Long enough for TCP to retransmit a lost SYN, which it does after one second. */
 const connectMsMax = 1200;
@@ -23,6 +23,15 @@ const addressBits = 32;
 export const dialOpts = { noDelay: true, timeout: connectMsMax };
 
 let ownNetworks: BlockList | null = null;
+
+/** Without netlink or a free descriptor there are none, which only changes the order of dials. */
+function networkInterfaces(): ReturnType<typeof os.networkInterfaces> {
+  try {
+    return os.networkInterfaces();
+  } catch {
+    return {};
+  }
+}
 
 /** This machine's networks, cached for one event-loop tick, since a sort asks for each pair. */
 function readNetworks(): BlockList {
