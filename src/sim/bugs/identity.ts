@@ -21,8 +21,8 @@ export const identityBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'wire/certificate.ts',
-        find: 'claims.exp * 1000 <= clockToleranceMs;',
-        replace: 'claims.exp * 1000 <= clockToleranceMs * 1e6;',
+        find: 'wallMs - exp * 1000 > clockToleranceMs;',
+        replace: 'wallMs - exp * 1000 > clockToleranceMs * 1e6;',
       },
     ],
   },
