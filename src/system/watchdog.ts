@@ -14,6 +14,14 @@ const silenceMsMax: Ms = 40_000;
 const periodMs: Ms = 5000;
 const notifyMsMax: Ms = 10_000;
 
+/** An older `systemd-notify` may exit before systemd has read its message, which is then lost. */
+const systemdVersionMin = 246;
+
+async function notifiesReliably(): Promise<boolean> {
+  const { stdout } = await tryRun('systemd-notify', ['--version'], { timeoutMs: notifyMsMax });
+  return Number(/^systemd (\d+)/.exec(stdout)?.[1]) >= systemdVersionMin;
+}
+
 /** Returns the function that disarms it. Without the variable, it does nothing. */
 export function startWatchdog(env: NodeJS.ProcessEnv): () => Promise<void> {
   const socket = env[watchdogVariable];
@@ -24,10 +32,12 @@ export function startWatchdog(env: NodeJS.ProcessEnv): () => Promise<void> {
       env: { NOTIFY_SOCKET: socket },
       timeoutMs: notifyMsMax,
     });
+  const isUsable = notifiesReliably();
   const loop = createReconcileLoop({
     name: 'feed-watchdog',
     periodMs,
     run: async () => {
+      if (!(await isUsable)) return;
       const { failure } = await arm(silenceMsMax);
       if (failure !== null) throw new AgentError('unavailable', `systemd-notify: ${failure}`);
     },
