@@ -38,9 +38,16 @@ function incidentOf(
 
 const isSamePair = (a: Pair, b: Pair): boolean => a.every((name) => b.includes(name));
 
+const reasonOf = ({ record }: VoterSituation['members'][number], code: string) =>
+  record?.reasons.find((reason) => reason.code === code);
+
+/** A narrow link or a hanging disk passes no entries either, and has an incident of its own. */
 function linksCut(situation: VoterSituation): Incident[] {
-  const { cuts: all = [], narrowLinks = [] } = situation;
-  const cuts = all.filter((cut) => !narrowLinks.some((pair) => isSamePair(cut, pair)));
+  const { cuts: all = [], narrowLinks = [], members } = situation;
+  const hanging = members.filter((member) => reasonOf(member, 'disk-stalled'));
+  const cuts = all
+    .filter((cut) => !narrowLinks.some((pair) => isSamePair(cut, pair)))
+    .filter((cut) => !hanging.some(({ name }) => cut.includes(name)));
   if (cuts.length === 0) return [];
   const fault = cuts.map((names) => `${listOf(names)} run, but have no link to each other.`);
   const remedy =
@@ -68,9 +75,6 @@ function linksNarrow(situation: VoterSituation): Incident[] {
   const nodes = [...common, ...others];
   return [incidentOf(situation, { code: 'packets-lost', nodes }, [fault, remedy])];
 }
-
-const reasonOf = ({ record }: VoterSituation['members'][number], code: string) =>
-  record?.reasons.find((reason) => reason.code === code);
 
 const disksStalled = (situation: VoterSituation): Incident[] =>
   situation.members.flatMap((member) => {

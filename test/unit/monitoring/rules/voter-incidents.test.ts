@@ -16,7 +16,7 @@ function incidentsWith(more: Partial<VoterSituation>, reasonOfW2?: string) {
 }
 
 test('a hanging disk is one critical incident that names it', () => {
-  const incidents = incidentsWith({ stalledVoters: ['w2'] }, 'disk-stalled');
+  const incidents = incidentsWith({ stalledVoters: ['w2'], cuts: [['w1', 'w2']] }, 'disk-stalled');
   expect(incidents).toMatchObject([{ code: 'disk-stalled', severity: 'critical', nodes: ['w2'] }]);
   expect(incidents[0]?.text).toMatch(/^On w2, the disk of \/data has hung .* no leader/);
 });
