@@ -32,3 +32,8 @@ export const planReasonText = phrasesOf({
   'held-outside-allocation': 'they are on nodes that no longer hold the pin',
   expired: 'its time is over',
 });
+
+/** How to end the reports of content that is lost for good. */
+export const giveUpText =
+  'give it up: `bellwether pin rm CID` removes a pin, and `bellwether name set NAME --keep 1` ' +
+  'releases all earlier versions of a name';

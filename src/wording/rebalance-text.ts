@@ -5,7 +5,7 @@ import type { Rebalance } from '../wire/node-message.ts';
 /** What rebalancing waits for, as the end of a sentence. */
 export const obstacles: Readonly<Record<string, string>> = {
   pause: 'the cluster is resumed',
-  update: 'the update has ended',
+  update: 'all nodes run one release, and no restart is planned',
   adoption: 'adopt ipfs-cluster --finish has ended',
   operator: 'you run config set replication.rebalance true',
   nodes: 'every node has been up for 30 s',

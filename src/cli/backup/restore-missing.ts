@@ -13,6 +13,7 @@ import { plural, sizeOf } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import { parseCid, wantedCid } from '../../content/formats/cid-text.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
+import { giveUpText } from '../../wording/copy-text.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import { namesIn } from '../commands/name.ts';
@@ -142,6 +143,7 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
     text:
       lines.join('') +
       summary +
+      (failed.length === 0 ? '' : `If no other backup or node has it, ${giveUpText}.\n`) +
       shortfallsText(lacking, options, 'Unless a node with a copy returns'),
     lacks: failed.length === 0 ? null : `${plural(failed.length, 'pin')} could not be restored`,
   };

@@ -16,6 +16,7 @@ import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { TargetCondition } from '../../wire/monitoring-rows.ts';
 import type { Removal } from '../../wire/removal-message.ts';
+import { giveUpText } from '../../wording/copy-text.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
@@ -574,7 +575,8 @@ function pinsShort(situation: Situation): Incident[] {
     count < total && `With those on members that are down, ${total} are under-replicated.`,
     withoutCopy > 0 &&
       `${pinsHave(withoutCopy)} no complete copy on a running node. Unless fetching succeeds, ` +
-        'bring back a machine that has the content, restore it from a backup, or add it again.',
+        'bring back a machine that has the content, restore it from a backup, or add it again. ' +
+        `Otherwise ${giveUpText}.`,
     tooFewNodes > 0 && `Too few nodes can take a copy${withinRules(outlook)}${which}${advice}.`,
     absent !== null && absent,
     isCopying && 'Copies are being fetched.',
