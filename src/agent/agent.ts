@@ -15,6 +15,7 @@ import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/start-tracing.ts';
 import { bestGatewayOf, type PublicAddress } from '../publish/address.ts';
 import { openEventStore } from '../store/event-store.ts';
+import { registerLoop } from '../system/loop-registry.ts';
 import { version } from '../system/version.ts';
 import { pushedMembersMax } from '../wire/gossip-pace.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
@@ -125,7 +126,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
 
 function eventStore({ folder, events, metrics }: Context): Part {
   const store = createService(
-    () => openEventStore({ dir: folder.eventsDir }),
+    () => openEventStore({ dir: folder.eventsDir, loop: registerLoop('write-events') }),
     (opened) => opened.close(),
   );
   async function attach(): Promise<void> {

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { AgentError, systemCode } from '../base/error.ts';
 import { pause } from '../system/deadline.ts';
+import { type LoopEntry, recorded } from '../system/loop-registry.ts';
 import type { Disk } from './disk.ts';
 import { createDisk, diskError } from './disk.ts';
 import {
@@ -42,6 +43,8 @@ export interface EventStoreOptions {
   readonly bytesMax?: number;
   /** After a write, later events gather for this long, or until they are read. @default 0 */
   readonly gatherMs?: Ms;
+  /** Learns how each write ends. */
+  readonly loop?: LoopEntry;
 }
 
 const filesMax = 8;
@@ -172,7 +175,7 @@ export async function openEventNumbers(
 
 /** Opens the history in `dir`. */
 export async function openEventStore(options: EventStoreOptions): Promise<EventStore> {
-  const { dir, gatherMs = 0 } = options;
+  const { dir, gatherMs = 0, loop } = options;
   const fileBytesMax = Math.ceil((options.bytesMax ?? 16 * 1024 * 1024) / filesMax);
   const disk = createDisk();
   await disk.makeDir(dir);
@@ -244,7 +247,8 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
     if (flushing.signal.aborted) flushing = new AbortController();
     while (waiting.length > 0) {
       const batch = waiting.splice(0, batchMax);
-      await losing(batch.length, () => writeOnce(batch));
+      const write = (): Promise<void> => writeOnce(batch);
+      await losing(batch.length, () => (loop ? recorded(loop, write) : write()));
       if (gatherMs > 0 && waiting.length < batchMax) await pause(gatherMs, flushing.signal);
     }
     writing = null;

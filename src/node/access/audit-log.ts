@@ -2,8 +2,10 @@
  * The audit log: which token requested which change from this node. It has the format of the event
  * history but its own files, so that many writes do not push out the events.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import { type EventStore, openEventStore } from '../../store/event-store.ts';
+import { registerLoop } from '../../system/loop-registry.ts';
 import type { AuditLog, Change } from './api.ts';
 
 /** Each write of the file takes three trips to the thread pool, more than the request itself. */
@@ -28,7 +30,7 @@ export function createAuditLog(
   let failures = 0;
 
   function open(): Promise<EventStore> {
-    opening ??= openEventStore({ dir, gatherMs }).then(
+    opening ??= openEventStore({ dir, gatherMs, loop: registerLoop('write-audit-log') }).then(
       (opened) => {
         store = opened;
         return opened;

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openEventStore } from '../../../src/store/event-store.ts';
+import { loopRecords, registerLoop } from '../../../src/system/loop-registry.ts';
 import { withFolder } from './log-fixture.ts';
 
 const event = (n: number) => ({
@@ -96,7 +97,7 @@ test('a torn last line is cut and noted; a changed line stays and is noted', () 
 
 test('failed writes cost what they were to write, and nothing of the history', () =>
   withFolder(async (dir) => {
-    const store = await openEventStore({ dir });
+    const store = await openEventStore({ dir, loop: registerLoop('write-events') });
     for (let n = 1; n <= 5; n++) store.append(event(n));
     await store.flush();
     // A folder in the place of the file refuses every write, as a full disk does.
@@ -108,6 +109,7 @@ test('failed writes cost what they were to write, and nothing of the history', (
       await store.flush();
     }
     expect(store.lost()).toMatchObject({ count: 12, reason: expect.stringContaining('EISDIR') });
+    expect(loopRecords()).toMatchObject([{ name: 'write-events', failures: 12 }]);
     await rm(path, { recursive: true });
     await rename(`${path}.kept`, path);
     // Half of a line that did not fit.
