@@ -4,7 +4,14 @@ import { Message, Peer } from './generated/dht.js';
 import { entriesMax, lengthPrefixed } from './protobuf.ts';
 
 const typeCodes = { putValue: 0, getValue: 1, addProvider: 2, getProviders: 3, findNode: 4 };
-const messageLimits = { closer: entriesMax, providers: entriesMax };
+/** Go's servers list the providers of a popular CID until the message has this size. */
+export const providersBytesMax = 4 * 1024 * 1024;
+/** An entry with only a peer id, and its framing. */
+const providerBytesMin = 38;
+const messageLimits = {
+  closer: entriesMax,
+  providers: Math.ceil(providersBytesMax / providerBytesMin),
+};
 const peerLimits = { addresses: entriesMax };
 /** Further entries are ignored. */
 const usedMax = { closer: 24, providers: 64, addresses: 64 };
@@ -48,13 +55,22 @@ function peerIn(bytes: Uint8Array): ListedPeer[] {
   return [{ id, addresses: usable.slice(0, usedMax.addresses) }];
 }
 
+/** Servers shuffle the providers, so this node's own entry may be anywhere among them. */
+function usedProviders(entries: readonly Uint8Array[], ownId?: Uint8Array): Uint8Array[] {
+  const wanted = ownId && Buffer.from(ownId);
+  const isOwn = ({ buffer, byteOffset, length }: Uint8Array): boolean =>
+    wanted !== undefined && Buffer.from(buffer, byteOffset, length).includes(wanted);
+  const own = entries.slice(usedMax.providers).find(isOwn);
+  return [...entries.slice(0, usedMax.providers), ...(own === undefined ? [] : [own])];
+}
+
 /** Throws `bad-request`. All bytes of the result are views of the message. */
-export function decodeDhtAnswer(message: Uint8Array): DhtAnswer {
+export function decodeDhtAnswer(message: Uint8Array, ownId?: Uint8Array): DhtAnswer {
   try {
     const { closer, providers, record } = Message.decode(message, { limits: messageLimits });
     return {
       closer: closer.slice(0, usedMax.closer).flatMap(peerIn),
-      providers: providers.slice(0, usedMax.providers).flatMap(peerIn),
+      providers: usedProviders(providers, ownId).flatMap(peerIn),
       value: record?.value ?? null,
     };
   } catch (cause) {

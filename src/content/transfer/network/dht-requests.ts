@@ -9,7 +9,13 @@ import type { Ms } from '../../../base/brand.ts';
 import { asAgentError } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
-import { type DhtAnswer, type DhtRequest, decodeDhtAnswer, encodeRequest } from './dht-messages.ts';
+import {
+  type DhtAnswer,
+  type DhtRequest,
+  decodeDhtAnswer,
+  encodeRequest,
+  providersBytesMax,
+} from './dht-messages.ts';
 import type { DhtPeer } from './dht-walk.ts';
 import type { NetworkHost } from './network-host.ts';
 
@@ -52,6 +58,7 @@ const keyOf = ({ id, addresses }: DhtPeer): string => `${id} ${addresses.toSorte
 async function roundTrip(
   connection: Connection,
   { write, read }: RequestOptions,
+  ownId: Uint8Array,
   signal: AbortSignal,
 ): Promise<DhtAnswer> {
   const stream = await connection.newStream(protocol, {
@@ -59,14 +66,12 @@ async function roundTrip(
     maxOutboundStreams: 2 * requestsMax,
   });
   try {
-    const messages = lpStream(stream, {
-      maxDataLength: answerBytesMax,
-      maxBufferSize: 2 * answerBytesMax,
-    });
+    const bytesMax = read.type === 'getProviders' ? providersBytesMax : answerBytesMax;
+    const messages = lpStream(stream, { maxDataLength: bytesMax, maxBufferSize: 2 * bytesMax });
     stream.send(Buffer.concat((write ? [write, read] : [read]).map(encodeRequest)));
     // A value is echoed. A provider record gets no answer.
     if (write?.type === 'putValue') await messages.read({ signal });
-    const answer = decodeDhtAnswer((await messages.read({ signal })).subarray());
+    const answer = decodeDhtAnswer((await messages.read({ signal })).subarray(), ownId);
     await stream.close({ signal });
     return answer;
   } catch (thrown) {
@@ -76,6 +81,7 @@ async function roundTrip(
 }
 
 export function createDhtRequests(host: NetworkHost): DhtRequests {
+  const ownId = host.libp2p.peerId.toMultihash().bytes;
   const dials = createSemaphore(dialsMax);
   const requests = createSemaphore(requestsMax);
   const pool = new Map<string, PooledConnection>();
@@ -125,7 +131,8 @@ export function createDhtRequests(host: NetworkHost): DhtRequests {
     try {
       if (pooled.connection === null && (await pooled.isSlow)) onSlow();
       const connection = await pooled.opened;
-      const work = (own: AbortSignal): Promise<DhtAnswer> => roundTrip(connection, options, own);
+      const work = (own: AbortSignal): Promise<DhtAnswer> =>
+        roundTrip(connection, options, ownId, own);
       return await requests.run(() => withDeadline(timeoutMs, 'the peer', work), signal);
     } catch (thrown) {
       if (

@@ -121,3 +121,15 @@ export function createDhtWalk(
         .map(({ peer }) => peer),
   };
 }
+
+/** A search asks all of the closest peers, so a few holders are enough to be found. */
+const holdersMin = 5;
+
+/**
+ * How many of the closest peers must return a record: most of those that answer. Up to half of the
+ * listed peers may be offline. The minimum shows that this node's own link works.
+ */
+export function confirmationsNeeded(closest: number, answering: number): number {
+  const mostOf = (count: number): number => Math.floor(count / 2) + 1;
+  return Math.max(mostOf(answering), Math.min(holdersMin, mostOf(closest)));
+}

@@ -17,7 +17,13 @@ import type { DhtAnswer, DhtRequest, ListedPeer } from './dht-messages.ts';
 import { closestCount, distanceOf, positionOf } from './dht-position.ts';
 import { createDhtRequests } from './dht-requests.ts';
 import { createDhtTable } from './dht-table.ts';
-import { type Ask, createDhtWalk, type DhtPeer, type DhtWalk } from './dht-walk.ts';
+import {
+  type Ask,
+  confirmationsNeeded,
+  createDhtWalk,
+  type DhtPeer,
+  type DhtWalk,
+} from './dht-walk.ts';
 import type { NetworkHost } from './network-host.ts';
 import type { NetworkFunctions, NetworkSettings } from './network-service.ts';
 
@@ -148,6 +154,7 @@ export function createDht(
   ): Promise<void> {
     const { key } = read;
     const position = positionOf(key);
+    const answering = new Set<string>();
     const confirmed = new Set<string>();
     const ask: Ask = async (peer, onSlow) => {
       // A peer that refuses a record resets the stream, and is still among the closest.
@@ -156,6 +163,7 @@ export function createDht(
         signal,
         write,
       )(peer, onSlow).catch(() => createAsk(read, signal)(peer, onSlow));
+      answering.add(peer.id);
       if (isOurs(answer)) confirmed.add(peer.id);
       return answer;
     };
@@ -174,7 +182,8 @@ export function createDht(
     if (confirmedCount() < walk.closest().length * confirmedFractionEnough)
       await walk.finish(closestCount, ask);
     const closest = walk.closest();
-    if (confirmedCount() <= closest.length / 2) {
+    const answeringCount = closest.filter(({ id }) => answering.has(id)).length;
+    if (confirmedCount() < confirmationsNeeded(closest.length, answeringCount)) {
       requests.clearBackoff(closest);
       const counts = `${confirmedCount()} of the ${closest.length}`;
       const text = `${counts} closest peers of the DHT return the record`;

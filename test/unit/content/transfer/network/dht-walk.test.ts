@@ -7,6 +7,7 @@ import {
 } from '../../../../../src/content/transfer/network/dht-position.ts';
 import {
   type Ask,
+  confirmationsNeeded,
   createDhtWalk,
   type DhtPeer,
 } from '../../../../../src/content/transfer/network/dht-walk.ts';
@@ -71,3 +72,13 @@ test('a liar who names ever closer peers gets 200 requests', async () => {
   await walk.finish(20, async () => answerWith([peerAt(1e6 - ++requests)]));
   expect(requests).toBe(200);
 });
+
+test.each([
+  [20, 20, 11],
+  [20, 10, 6],
+  [20, 3, 5],
+  [4, 1, 3],
+  [1, 1, 1],
+])('of %i closest peers with %i answering, %i must return a record', (closest, answering, needed) =>
+  expect(confirmationsNeeded(closest, answering)).toBe(needed),
+);

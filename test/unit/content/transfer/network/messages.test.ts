@@ -55,7 +55,7 @@ test.each([
   ['a length beyond its end', decodeAnswers, '1affffffff0f'],
   ['deeply nested groups', decodeAnswers, '7b'.repeat(100_000)],
   ['too many peers', decodeDhtAnswer, '4200'.repeat(10_001)],
-  ['too many providers', decodeDhtAnswer, '4a00'.repeat(10_001)],
+  ['too many providers', decodeDhtAnswer, '4a00'.repeat(120_000)],
   ['too many addresses', decodeDhtAnswer, field('42', '1200'.repeat(10_001))],
 ])('a message with %s is refused', (_, decode, message) => {
   expect(() => decode(bytes(message))).toThrow('is malformed');
@@ -69,4 +69,12 @@ test('surplus peers and addresses, and overlong ones, are ignored', () => {
   expect([closer.length, providers.length]).toEqual([24, 64]);
   expect(closer[0]?.addresses.map(hex)).toEqual(Array(64).fill('dd'));
   expect(decodeDhtAnswer(bytes(field('42', field('0a', 'cc'.repeat(65))))).closer).toEqual([]);
+});
+
+test("this node's entry is found among 50,000 providers", () => {
+  const ownId = 'cc'.repeat(34);
+  const entryOf = (id: string) => field('4a', field('0a', id));
+  const message = bytes(entryOf('aa'.repeat(34)).repeat(50_000) + entryOf(ownId));
+  const { providers } = decodeDhtAnswer(message, bytes(ownId));
+  expect(providers.map(({ id }) => hex(id)).indexOf(ownId)).toBe(64);
 });
