@@ -30,6 +30,8 @@ export const pathsOf = (generation: number) => ({
   mark: (name: string): string => `g${generation}/damaged/${name}`,
   /** Says that the cluster has not continued the history of this snapshot. */
   abandoned: (id: SnapshotId): string => `g${generation}/snapshots/${id}.abandoned.age`,
+  /** Says that `prune` has begun to delete this snapshot. */
+  pruned: (id: SnapshotId): string => `g${generation}/snapshots/${id}.pruned.age`,
   /** Asks the next run to begin a new generation. */
   renewal: `g${generation}/renewal.json.age`,
   snapshot: (id: SnapshotId, part: SnapshotPart): string =>
@@ -60,6 +62,8 @@ export interface Generation {
   readonly indexed: PackId[];
   /** The snapshots that have a manifest or a list, sorted by their ids. */
   readonly snapshots: SnapshotId[];
+  /** Those that an interrupted `prune` has deleted in part. They are not among `snapshots`. */
+  readonly halfPruned: SnapshotId[];
 }
 
 export const emptyGeneration = (number: number): Generation => ({
@@ -71,6 +75,7 @@ export const emptyGeneration = (number: number): Generation => ({
   faults: new Map(),
   indexed: [],
   snapshots: [],
+  halfPruned: [],
 });
 
 export const bytesOfGeneration = ({ files }: Generation): number =>
@@ -89,9 +94,20 @@ const ownEnding = /((\.\w+)?\.age)?(\.[0-9a-f]{16}\.part)?$/;
 /** A linked disk may hold other files, which `prune` must leave. */
 const isOwn = (path: string): boolean => ownStem.test(path.replace(ownEnding, ''));
 
+/** A mark alone hides no snapshot, because a key that can't delete can still write one. */
+function addSnapshot(generation: Generation, id: SnapshotId): void {
+  const { files, paths, snapshots, halfPruned } = generation;
+  const parts = (['list', 'manifest'] as const).filter((part) =>
+    files.has(paths.snapshot(id, part)),
+  );
+  if (files.has(paths.pruned(id)) && parts.length < 2) halfPruned.push(id);
+  else snapshots.push(id);
+}
+
 /** Oldest first. */
 export async function listGenerations(target: Target): Promise<Generation[]> {
   const generations = new Map<number, Generation>();
+  const idsByGeneration = new Map<Generation, Set<SnapshotId>>();
   for await (const { path, bytes, isArchived, writtenAtMs = 0 } of target.list()) {
     const [, digits, below = ''] = /^g([1-9]\d{0,8})\/(.+)$/.exec(path) ?? [];
     if (digits === undefined || !isOwn(below)) continue;
@@ -101,11 +117,12 @@ export async function listGenerations(target: Target): Promise<Generation[]> {
     generation.writtenAtMs = Math.max(generation.writtenAtMs, writtenAtMs);
     if (isArchived) generation.archived.add(path);
     const [, pack] = /^indexes\/([0-9a-f]{32})\.json\.age$/.exec(below) ?? [];
-    const [, snapshot] = /^snapshots\/([\w-]+)\.(?:json|list)\.age$/.exec(below) ?? [];
+    const [, snapshot] = /^snapshots\/([\w-]+)\.(?:json|list|pruned)\.age$/.exec(below) ?? [];
     if (pack !== undefined) generation.indexed.push(pack);
-    if (snapshot !== undefined && !generation.snapshots.includes(snapshot))
-      generation.snapshots.push(snapshot);
+    if (snapshot !== undefined)
+      idsByGeneration.set(generation, (idsByGeneration.get(generation) ?? new Set()).add(snapshot));
   }
-  for (const { snapshots } of generations.values()) snapshots.sort();
+  for (const [generation, ids] of idsByGeneration)
+    for (const id of [...ids].sort()) addSnapshot(generation, id);
   return [...generations.values()].sort((a, b) => a.number - b.number);
 }

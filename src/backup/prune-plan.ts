@@ -14,7 +14,7 @@ import { nullIfLost } from './repository.ts';
 import { ageOfAbandoned, agesOf } from './retention.ts';
 import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
 import { shortfallsOf } from './shortfalls.ts';
-import { readList, readWholeList } from './snapshot-files.ts';
+import { readList, readWholeList, type SnapshotRef } from './snapshot-files.ts';
 import { isFull, type Listed, liveAmong, type Snapshot } from './snapshots.ts';
 import { type Contents, withContents } from './stored-dags.ts';
 import { readBack, readPacksBack, type VerifyOptions } from './verify-target.ts';
@@ -34,6 +34,8 @@ export interface PruneOptions extends VerifyOptions {
 export interface PrunePlan {
   readonly snapshots: readonly Snapshot[];
   readonly generations: readonly Generation[];
+  /** The rest of the snapshots that an interrupted `prune` was deleting. */
+  readonly leftovers: readonly SnapshotRef[];
   /** A sentence for each expired snapshot that stays. */
   readonly kept: readonly string[];
   /** The removed names that only those snapshots have. */
@@ -42,6 +44,8 @@ export interface PrunePlan {
   readonly renewal: { readonly generation: Generation; readonly bytes: number } | null;
   readonly hasClockJump: boolean;
 }
+
+type Deletions = Omit<PrunePlan, 'hasClockJump' | 'leftovers'>;
 
 /** Why a snapshot stays, whatever its age. */
 type Reasons = Map<Snapshot | undefined, string>;
@@ -106,7 +110,7 @@ interface Expiry {
 async function planWith(
   contents: Contents,
   { scope, current, expired, old }: Expiry,
-): Promise<Omit<PrunePlan, 'hasClockJump'>> {
+): Promise<Deletions> {
   const reasons = await neededFor(contents, scope);
   const isPruned = (one: Snapshot): boolean => expired.includes(one) && !reasons.has(one);
   const retained = (): Snapshot[] => contents.snapshots.filter((one) => !isPruned(one));
@@ -176,7 +180,7 @@ async function checkedPlan(
   history: History,
   expiry: Expiry,
   options: PruneOptions,
-): Promise<Omit<PrunePlan, 'hasClockJump'>> {
+): Promise<Deletions> {
   const read = new Set<Generation>();
   await readReplacements(history, expiry, options);
   for (;;) {
@@ -202,7 +206,10 @@ export async function planPrune(history: History, options: PruneOptions): Promis
   const { keepForMs, nowMs } = options;
   const scope = scopeOfAll(history);
   const current = currentOf(repository.generations);
-  if (!scope || !current) return { ...nothing, hasClockJump: false };
+  const leftovers = repository.generations.flatMap((generation) =>
+    generation.halfPruned.map((id) => ({ generation, manifest: { id } })),
+  );
+  if (!scope || !current) return { ...nothing, leftovers, hasClockJump: false };
   const dateOf = ({ manifest }: Snapshot): Ms => Date.parse(manifest.createdAt);
   const datesMs = scope.snapshots.map(dateOf);
   const { agesMs, hasJump } = agesOf(datesMs, nowMs);
@@ -231,6 +238,7 @@ export async function planPrune(history: History, options: PruneOptions): Promis
   return {
     ...plan,
     generations: [...plan.generations, ...unfinished],
+    leftovers,
     hasClockJump: isByAge && hasJump,
   };
 }

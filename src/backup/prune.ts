@@ -3,7 +3,7 @@ import { AgentError } from '../base/error.ts';
 import { askForRenewal } from './free-space.ts';
 import { type Generation, listGenerations } from './layout.ts';
 import type { PrunePlan } from './prune-plan.ts';
-import type { Repository } from './repository.ts';
+import { type Repository, writeJson } from './repository.ts';
 import { markNameOf, pathOf, type SnapshotRef } from './snapshot-files.ts';
 import type { Removal, Target } from './targets/api.ts';
 
@@ -14,6 +14,7 @@ const pathsOfSnapshot = (snapshot: SnapshotRef): string[] => [
     snapshot.generation.paths.mark(markNameOf(snapshot, part)),
   ]),
   snapshot.generation.paths.abandoned(snapshot.manifest.id),
+  snapshot.generation.paths.pruned(snapshot.manifest.id),
 ];
 
 function pathsOfGeneration(generation: Generation): string[] {
@@ -30,11 +31,14 @@ function pathsOfGeneration(generation: Generation): string[] {
 export function filesToDelete({
   snapshots,
   generations,
-}: Pick<PrunePlan, 'snapshots' | 'generations'>): Map<string, number> {
+  leftovers,
+}: Pick<PrunePlan, 'snapshots' | 'generations' | 'leftovers'>): Map<string, number> {
   const sized = ({ files }: Generation, paths: string[]): [string, number][] =>
     paths.filter((path) => files.has(path)).map((path) => [path, Number(files.get(path))]);
   return new Map([
-    ...snapshots.toReversed().flatMap((one) => sized(one.generation, pathsOfSnapshot(one))),
+    ...[...leftovers, ...snapshots.toReversed()].flatMap((one) =>
+      sized(one.generation, pathsOfSnapshot(one)),
+    ),
     ...generations.flatMap((one) => sized(one, pathsOfGeneration(one))),
   ]);
 }
@@ -50,8 +54,24 @@ async function removeAll(target: Target, files: Map<string, number>): Promise<Re
 export async function deleteUnfinished({ target }: Repository, number: number): Promise<boolean> {
   const generations = (await listGenerations(target)).filter((one) => one.number === number);
   if (generations.some(({ snapshots }) => snapshots.length > 0)) return false;
-  await removeAll(target, filesToDelete({ snapshots: [], generations }));
+  await removeAll(target, filesToDelete({ snapshots: [], leftovers: [], generations }));
   return true;
+}
+
+/**
+ * The marks keep half of a snapshot from looking like damage, should this command be killed. A
+ * target that is full takes none, and must still be pruned.
+ */
+async function markPruned(repository: Repository, { snapshots }: PrunePlan): Promise<void> {
+  try {
+    for (const { generation, manifest } of snapshots) {
+      const path = generation.paths.pruned(manifest.id);
+      if (!generation.files.has(path))
+        generation.files.set(path, await writeJson(repository, path, {}));
+    }
+  } catch (thrown) {
+    if (!(thrown instanceof AgentError)) throw thrown;
+  }
 }
 
 export async function prune(repository: Repository, plan: PrunePlan): Promise<Removal> {
@@ -71,6 +91,7 @@ export async function prune(repository: Repository, plan: PrunePlan): Promise<Re
       'conflict',
       `another command has changed ${target.shown}, so nothing was deleted; try again`,
     );
+  await markPruned(repository, plan);
   const removal = await removeAll(target, filesToDelete(plan));
   if (plan.renewal !== null)
     await askForRenewal(repository, plan.renewal.generation, plan.renewal.bytes);

@@ -29,6 +29,7 @@ const namesLostText = ({ namesLost }: PrunePlan): string =>
 function planText(plan: PrunePlan): string {
   const lines = [
     ...plan.snapshots.toReversed().map((one) => `to delete: ${snapshotText(one)}`),
+    ...plan.leftovers.map(({ manifest }) => `to delete: the rest of snapshot ${manifest.id}`),
     ...plan.generations.map((one) => {
       const kind = one.snapshots.length === 0 ? 'unfinished generation' : 'generation';
       return `to delete: ${kind} ${one.number}, ${sizeOf(bytesOfGeneration(one))}`;

@@ -36,15 +36,15 @@ async function nights(
 }
 
 /** Resolves with the step that deletes. */
-const planned = (fake: Fake) =>
+const planned = (fake: Fake, keepForMs: number | null = null) =>
   withWorkspace(null, async (workspace) => {
     const history = await readHistory(await fake.open(), workspace.folder);
     const plan = await planPrune(history, {
       passphrase,
       workspace,
       onProgress: () => undefined,
-      keepForMs: null,
-      nowMs: 0,
+      keepForMs,
+      nowMs: fake.clock.wallMs,
     });
     return () => prune(history.repository, plan);
   });
@@ -96,10 +96,29 @@ test('older generations go only when the newest is complete and intact', async (
   expect(await (await planned(fake))()).toEqual({ isOnlyHidden: false });
   // An interrupted run must leave no snapshot without its blocks, and no file without its key.
   const kinds = remove.mock.calls.map(([path]) => path.replace(/\/[\w-]+\.(\w+)\.age$/, ' $1'));
-  const ofSnapshot = ['list', 'json', 'backup', 'spare'].map((part) => `g1/snapshots ${part}`);
+  const ofSnapshot = ['list', 'json', 'backup', 'spare', 'pruned'].map(
+    (part) => `g1/snapshots ${part}`,
+  );
   expect(kinds).toEqual([...ofSnapshot, 'g1/indexes json', 'g1/packs car', 'g1/key.age']);
   expect(readdirSync(fake.folder).sort()).toEqual(['g2', 'key.age']);
   expect((await fake.restore()).roots).toEqual(textsOf(kept));
+});
+
+test.each([0, 1, 2, 4])('a prune that is killed after %i deletions is no damage', async (count) => {
+  const fake = await fakeCluster();
+  fake.pin(fake.leaf(1));
+  const [expired] = await nights(fake, 3);
+  const deleteFiles = await planned(fake, 1.5 * dayMs);
+  const { remove } = fake.target;
+  let left = count;
+  vi.spyOn(fake.target, 'remove').mockImplementation((path) =>
+    left-- > 0 ? remove(path) : Promise.reject(new Error('killed')),
+  );
+  await expect(deleteFiles()).rejects.toThrow('killed');
+  expect(await fake.json('backup', 'verify')).toMatchObject({ exit: 0, problems: [] });
+  expect((await fake.json('backup', 'ls')).snapshots).toHaveLength(count === 0 ? 3 : 2);
+  expect(await pruned(fake, '--keep-for', '1d')).toMatchObject({ exit: 0 });
+  expect(globSync(join(fake.folder, `g1/snapshots/${expired}*`))).toEqual([]);
 });
 
 test('it shows what would go, asks for a name, and leaves foreign files', async () => {
