@@ -31,6 +31,7 @@ import { emptyFolder, replaceEntries } from '../../../src/content/formats/tree-e
 import { encodeBackup } from '../../../src/store/backup-file.ts';
 import { writeSnapshot } from '../../../src/store/snapshot-file.ts';
 import { createMutex } from '../../../src/system/mutex.ts';
+import { decodeEnvelope } from '../../../src/wire/command.ts';
 import { bytesOf } from '../../conformance/content.ts';
 import { filesBelow } from '../../e2e/shared/backup-target.ts';
 import { clusterId, configurationOf, epoch } from '../../formats/samples.ts';
@@ -51,7 +52,7 @@ export async function fakeCluster() {
   onTestFinished(() => rmSync(scratch, { recursive: true, force: true }));
   const folder = join(scratch, 'target');
   const target = await openTarget(folder, {});
-  const bench = createBench();
+  let bench = createBench();
   const blocks = new Map<string, Uint8Array>();
   const asked: string[] = [];
   /** Each run adds a day. */
@@ -155,6 +156,15 @@ export async function fakeCluster() {
     return cid;
   }
 
+  /** Returns a function that sets the catalog back to now, as an image of a data folder does. */
+  function takeImage(): () => void {
+    const [, ...entries] = bench.entries;
+    return () => {
+      bench = createBench();
+      for (const { data } of entries) bench.run(decodeEnvelope(data).command);
+    };
+  }
+
   const cli = (...words: string[]) =>
     run([...words, '--from', folder, '--key-file', keyFile], {
       XDG_CACHE_HOME: mkdtempSync(join(scratch, 'cold-')),
@@ -164,6 +174,7 @@ export async function fakeCluster() {
     clock,
     line,
     setName,
+    takeImage,
     /** Runs a command on the target, without a cache. */
     cli,
     async json(...words: string[]) {
@@ -176,7 +187,9 @@ export async function fakeCluster() {
     target,
     blocks,
     asked,
-    bench,
+    get bench() {
+      return bench;
+    },
     source,
     open,
     leaf: (seed: number, length = 30_000): CID => put(rawCode, bytesOf(seed, length)),

@@ -1,6 +1,7 @@
 /**
- * Draws edits, removals, backups, wrong clocks, damage, full disks and prunes. After each step, every
- * form of restore gives the model's files or names exactly the lost ones, as `verify` has predicted.
+ * Draws edits, removals, backups, wrong clocks, damage, full disks, prunes, forced epochs and old
+ * images of the data folder. After each step, every form of restore gives the model's files or names
+ * exactly the lost ones, as `verify` has predicted.
  * `BELLWETHER_SEED` and `BELLWETHER_ROUNDS` choose the first seed and the number of seeds.
  */
 import { cpSync, globSync, renameSync, rmSync } from 'node:fs';
@@ -92,6 +93,23 @@ async function createModel(seed: number) {
     expect(leftOf(packs.left())).toEqual(before);
   }
 
+  /** Backs up a history that the cluster then gives up, and the one with which it goes on. */
+  async function abandon(epochsAhead: number): Promise<void> {
+    const setBack = fake.takeImage();
+    const before = { ...now };
+    fake.line.epochNumber += epochsAhead;
+    for (const name of names) await edit(name);
+    await backUp();
+    fake.line.epochNumber -= epochsAhead;
+    setBack();
+    for (const name of names) {
+      delete now[name];
+      delete lastSaved[name];
+    }
+    Object.assign(now, before);
+    await backUp();
+  }
+
   const steps: Record<string, () => Promise<void>> = {
     whole: () => backUp(),
     limited: () => backUp({ only: [pick(Object.keys(now))] }),
@@ -113,6 +131,12 @@ async function createModel(seed: number) {
         to: onDiskOf(fake, bytesIn(fake.folder) + prng.float() * 120_000),
         isNewGeneration: pick([false, true]),
       }),
+    newEpoch() {
+      fake.line.epochNumber += 1;
+      return backUp();
+    },
+    abandonedEpoch: () => abandon(1),
+    oldImage: () => abandon(0),
     damage,
     moreDamage: damage,
     prune,
