@@ -3,6 +3,7 @@
  * changes nothing, and gives a remedy for each problem.
  */
 
+import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import {
@@ -15,14 +16,14 @@ import {
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { isLaunchedByAgent } from '../../daemons/process.ts';
 import { diskSpaceOf, fileSystemTypeOf } from '../../system/disk-space.ts';
+import { interfacesFault, netlinkRemedy } from '../../system/network-interfaces.ts';
 import { runExecutable } from '../../system/run.ts';
+import { watchdogObstacle } from '../../system/watchdog.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;
-
-import { interfacesFault, netlinkRemedy } from '../../system/network-interfaces.ts';
 
 export interface Finding {
   /** `ok`: fine; `missing`: not there, which may be what is wanted; `problem`: something to do. */
@@ -167,6 +168,13 @@ export function fileSystemFindings(folder: string, type: number): Finding[] {
   return [problem('file system', detail, 'set data to a folder on a local disk')];
 }
 
+async function watchdogFindings(): Promise<Finding[]> {
+  const obstacle = existsSync('/run/systemd/system') ? await watchdogObstacle() : null;
+  if (obstacle === null) return [];
+  const remedy = 'systemd will not restart an agent that hangs, so watch /livez from outside';
+  return [{ state: 'missing', what: 'watchdog', detail: obstacle, remedy }];
+}
+
 export async function checkMachine(options: {
   readonly env: Io['env'];
   readonly folder: string;
@@ -184,6 +192,7 @@ export async function checkMachine(options: {
     freeSpaceFinding(folder),
     ...fileSystemFindings(folder, fileSystemType),
     ...(interfaces === null ? [] : [problem('network interfaces', interfaces, netlinkRemedy)]),
+    ...(await watchdogFindings()),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);
