@@ -27,6 +27,7 @@ const lineBytesMax = 100_000;
 const startBytes = 16 * 1024;
 /** A byte order mark, and the comments or Markdown fence above the list. `#,CID` is a header. */
 const preamble = /^(\xef\xbb\xbf)?(\s*(#(?! ?[,;|\t].*(cid|hash|content ?id))|\/\/|```).*[\r\n])*/i;
+const closingFence = /[\r\n]```\s*$/;
 /** The start of an xlsx, ods or xls file. */
 const workbook =
   /^PK.{28,}(\[Content_Types\]\.xml|xl\/|opendocument\.spreadsheet)|^\xd0\xcf.\xe0\xa1\xb1/s;
@@ -34,8 +35,11 @@ const lineEndsOf = (text: string): string => text.replace(/[^\r\n]/g, '');
 
 async function* withoutPreamble(text: AsyncIterable<string>): AsyncGenerator<string> {
   let isFirst = true;
+  let isFenced = false;
   for await (const chunk of text) {
-    yield isFirst ? chunk.replace(preamble, lineEndsOf) : chunk;
+    isFenced ||= isFirst && preamble.exec(chunk)?.[0].includes('```') === true;
+    const rest = isFirst ? chunk.replace(preamble, lineEndsOf) : chunk;
+    yield isFenced ? rest.replace(closingFence, lineEndsOf) : rest;
     isFirst = false;
   }
 }

@@ -104,6 +104,8 @@ test.each([
   ['an unknown service', JSON.stringify({ tags: [{ a: 1 }], a: { uploads: [{ cid, name }] } })],
   ['a numbered table', `# pins\n#,Name,CID\n1,"Zoë, ""2""",${cid}\n`],
   ['a commented file', `# pins\n[\n \n${JSON.stringify({ cid, name })}]`],
+  ['a chat', `\`\`\`json\n${JSON.stringify([{ cid, name }])}\n\`\`\`\n`],
+  ['a table in a chat', `\`\`\`\ncid,name\n${cid},"Zoë, ""2"""\n\`\`\``],
   ['a table', `cid,name\n${cid},"Zoë, ""2"""\n`],
   ['a spreadsheet', `Our pins;\n;\n"Name"; CID\n"Zoë, ""2""";${cid}\n;\n`],
 ])('the list of %s gives the same pin however it was saved', async (_format, text) => {
