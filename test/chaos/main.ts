@@ -32,6 +32,8 @@ const profiles: Readonly<Record<string, Round['lossy']>> = {
   distant: null,
   fleet: null,
   rest: null,
+  // The clients alone, on a sound network.
+  calm: { loss: 0, ms: 0, jitterMs: 0 },
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
   awful: { loss: 0.2, ms: 200, jitterMs: 100 },
@@ -39,7 +41,7 @@ const profiles: Readonly<Record<string, Round['lossy']>> = {
 /** The profiles whose rounds end with predictions, and how many those are. */
 const predictionsUsual: Readonly<Record<string, number>> = { fire: 4, drains: 6, fleet: 3 };
 /** Elections that a profile may have after the first minute. */
-const electionsMax: Readonly<Record<string, number>> = { lossy: 0, awful: 1 };
+const electionsMax: Readonly<Record<string, number>> = { calm: 0, lossy: 0, awful: 1 };
 
 function usage(text: string): never {
   process.stderr.write(
