@@ -63,6 +63,18 @@ async function start(on: Machine): Promise<void> {
   await isWhole();
 }
 
+const dropInOf = (on: Machine): string => `/etc/systemd/system/${unitOf(on)}.service.d`;
+const removeStopHook = (on: Machine) => on.sh(`rm -r ${dropInOf(on)}; systemctl daemon-reload`);
+
+async function addStopHook(on: Machine): Promise<void> {
+  const hook = /```ini\n(.*?)```/s.exec(manual)?.[1] ?? '';
+  const text = hook
+    .replace('exec PROGRAM', 'exec /usr/bin/bellwether')
+    .replace('--data FOLDER', `--data ${dataOf(on)}`);
+  await on.sh(`mkdir ${dropInOf(on)}; cat >${dropInOf(on)}/override.conf <<'END'\n${text}END`);
+  await on.sh('systemctl daemon-reload');
+}
+
 beforeAll(async () => {
   packages = await buildPackages(folder);
   const sha256 = readFileSync(`${packages.npm}.sha256`, 'utf8').slice(0, 64);
@@ -159,11 +171,7 @@ test.each([
 });
 
 test('the stop hook holds a stop until another voter is back', async () => {
-  const hook = /```ini\n(.*?)```/s.exec(manual)?.[1] ?? '';
-  const text = hook.replace('-PROGRAM', '-/usr/bin/bellwether').replace(/FOLDER$/m, dataOf(m2));
-  const dropIn = `/etc/systemd/system/${unitOf(m2)}.service.d`;
-  await m2.sh(`mkdir ${dropIn}; cat >${dropIn}/override.conf <<'END'\n${text}END`);
-  await m2.sh('systemctl daemon-reload');
+  await addStopHook(m2);
   await m3.sh(`systemctl stop ${unitOf(m3)}`);
   await m2.sh(`systemctl stop --no-block ${unitOf(m2)}`);
   await poll(() => property(m2, 'SubState')).toBe('stop');
@@ -172,7 +180,7 @@ test('the stop hook holds a stop until another voter is back', async () => {
   expect(await property(m2, 'SubState')).toBe('stop');
   await m3.sh(`systemctl start ${unitOf(m3)}`);
   await poll(() => property(m2, 'ActiveState')).toBe('inactive');
-  await m2.sh(`rm -r ${dropIn}; systemctl daemon-reload`);
+  await removeStopHook(m2);
   await start(m2);
 });
 
@@ -181,8 +189,12 @@ test('after a reboot of all three the cluster is whole, and a missed backup is m
   await run(m1, 'backup schedule --to /srv/target --key-file key');
   const timer = await m1.sh('basename /etc/systemd/system/bellwether*.timer .timer');
   await m1.sh(`touch -d '2 days ago' /var/lib/systemd/timers/stamp-${timer}.timer`);
+  await Promise.all(machines.map(addStopHook));
+  const powerOffMs = performance.now();
   await Promise.all(machines.map((on) => on.powerOff()));
+  expect(performance.now() - powerOffMs, 'the hook holds no power-off').toBeLessThan(240_000);
   await Promise.all(machines.map((on) => on.boot()));
+  await Promise.all(machines.map(removeStopHook));
   await isWhole();
   for (const on of machines) expect(await inKubo(on)).toBe('walrus');
   await poll(() => m1.sh('bellwether backup ls --from /srv/target --key-file key')).toContain(
@@ -209,8 +221,8 @@ test('update works from the package', async () => {
   await isWhole();
   const commandLine = await m1.sh(`tr '\\0' ' ' </proc/${await property(m1, 'MainPID')}/cmdline`);
   expect(commandLine).toContain('/update/releases/');
-  await poll(() => property(m1, 'WatchdogTimestampMonotonic')).not.toBe('0');
   expect(await property(m1, 'NRestarts')).toBe('0');
+  await isRestarted(m1, 'STOP', 60_000);
 });
 
 test('the removal of the package stops the agent and keeps the data', async () => {
