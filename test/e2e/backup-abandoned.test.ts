@@ -101,6 +101,10 @@ test('a folder that is set back to an image hides no later backup', async () => 
   const only = ['restore', ...from, '--only'];
   expect(await run(a, ...only, '@ledger/x')).toMatchObject({ exit: 4, err: disputed });
   expect(await run(a, 'backup', 'verify', ...from)).toMatchObject({ exit: 9, err: disputed });
+  const changes = await run(a, 'backup', 'ls', '@ledger/x', ...from);
+  expect(changes).toMatchObject({ exit: 9, err: disputed });
+  const pruned = await run(a, 'backup', 'prune', '--keep-for', '1s', ...from);
+  expect(pruned).toMatchObject({ exit: 4, err: disputed });
 
   const live = await backUp(a);
   await cli(a, ...only, '@ledger/x');

@@ -1,4 +1,4 @@
-/** `backup ls SNAPSHOT` and `backup ls @NAME/path`. They need no agent. */
+/** `backup ls SNAPSHOT` and `backup ls @NAME/path`. They need no agent, but ask one that runs. */
 import { readHistory } from '../../backup/history.ts';
 import { changesOfPath } from '../../backup/path-history.ts';
 import { readList } from '../../backup/snapshot-files.ts';
@@ -13,10 +13,10 @@ import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { scopeOf } from './target-contents.ts';
+import { disputeOf, scopeOf } from './target-contents.ts';
 import { namesIn, withRepository } from './target-options.ts';
 
-async function listSnapshot(contents: Contents, id: string): Promise<Outcome> {
+async function listSnapshot(contents: Contents, id: string, io: Io): Promise<Outcome> {
   const [snapshot] = scopeOf(contents, { snapshot: id }).snapshots;
   const names: Pick<ListedName, 'name' | 'cid'>[] = [];
   const pins: Pick<ListedPin, 'name' | 'cid' | 'bytes' | 'labels'>[] = [];
@@ -30,7 +30,9 @@ async function listSnapshot(contents: Contents, id: string): Promise<Outcome> {
     ...pins.map(({ name, cid, bytes }) => [cid, bytes === null ? '' : sizeOf(bytes), name]),
   ];
   const text = rows.length === 0 ? 'no pins\n' : tableOf(['CID', 'SIZE', 'NAME'], rows, ['SIZE']);
-  return { value: { snapshot: id, names, pins }, text, isData: true };
+  const isAbandoned = contents.snapshots.some((one) => one.manifest.id === id && one.isAbandoned);
+  if (isAbandoned) io.err(`bellwether: snapshot ${id} is of an abandoned history\n`);
+  return { value: { snapshot: id, isAbandoned, names, pins }, text, isData: true };
 }
 
 async function listChanges(contents: Contents, text: string): Promise<Outcome> {
@@ -61,7 +63,10 @@ async function listChanges(contents: Contents, text: string): Promise<Outcome> {
 
 export const listContents = (what: string, options: Options, io: Io): Promise<Outcome> =>
   withRepository(options, io, async ({ repository, workspace }) =>
-    withContents(await readHistory(repository, workspace.folder), workspace, (contents) =>
-      what.startsWith('@') ? listChanges(contents, what) : listSnapshot(contents, what),
-    ),
+    withContents(await readHistory(repository, workspace.folder), workspace, async (contents) => {
+      if (!what.startsWith('@')) return listSnapshot(contents, what, io);
+      const changes = await listChanges(contents, what);
+      const dispute = await disputeOf(contents, options, io);
+      return dispute === null ? changes : { ...changes, lacks: dispute.text };
+    }),
   );

@@ -13,7 +13,7 @@ import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { firstOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
-import { passOnDamage } from './target-contents.ts';
+import { disputeOf, passOnDamage } from './target-contents.ts';
 import { snapshotText, type Unlocked, withRepository } from './target-options.ts';
 
 const namesShownMax = 20;
@@ -54,6 +54,9 @@ async function planOf(
   io: Io,
 ): Promise<PrunePlan> {
   const history = await readHistory(repository, workspace.folder);
+  // The plan keeps the newest snapshot, and would delete the cluster's own in its favour.
+  const dispute = await disputeOf(history, options, io);
+  if (dispute !== null) throw new AgentError('conflict', `${dispute.text}. Nothing was deleted`);
   const keepForMs = typeof options.keepFor === 'number' ? options.keepFor : null;
   const progress = createProgressBar(
     io,

@@ -109,7 +109,7 @@ interface Dispute {
 }
 
 /** Asks the running cluster whether the target's newest snapshot is its own. */
-function disputeOf(history: History, options: Options, io: Io): Promise<Dispute | null> {
+export function disputeOf(history: History, options: Options, io: Io): Promise<Dispute | null> {
   const { repository, snapshots } = history;
   const listings = snapshots.map((one) => ({ ...one, id: one.manifest.id, isFull: isFull(one) }));
   const newest = listings.find(({ isAbandoned }) => !isAbandoned);
@@ -124,7 +124,7 @@ function disputeOf(history: History, options: Options, io: Io): Promise<Dispute 
     return (
       `snapshot ${newest.id} counts as the newest in ${repository.target.shown}, but may be of ` +
       `another history than the running cluster, whose last backup there is ${own}. ` +
-      'Choose one with --snapshot, or make a backup, which then is the newest'
+      'Restore one with --snapshot, or make a backup, which then is the newest'
     );
   }
 
