@@ -1,8 +1,10 @@
 /** Reads the pins of a CSV table, whose header names a column of CIDs. */
+
 import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
 import { AgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import { type Item, itemOf, type PinLine, readPinValue } from './entry.ts';
 
 const delimiters = [',', ';', '\t', '|'];
@@ -88,11 +90,25 @@ function timeIn(cell: string): string {
   throw badCell('expiresAt', cell, 'It takes a time with its zone, such as 2031-03-04T12:00:00Z');
 }
 
+/** A stray quote makes one cell of all lines up to the next quote. A text's link is no row. */
+const rowsInside = (cell: string): string[] =>
+  cell
+    .split(/\r\n|[\r\n]/)
+    .slice(1)
+    .filter((line) => /(^|[,;|\t])\s*(Qm\w{44}|ba\w{50,})\s*([,;|\t]|$)/.test(line));
+
 function readRow(fields: readonly (string | undefined)[], row: readonly string[]): PinLine {
   const cells = row.map((cell, at) => (fields[at] === undefined ? cell.trim() : decoded(cell)));
   if (cells.every((cell) => cell === '')) return 'blank';
   if (cells.slice(fields.length).some((cell) => cell !== ''))
     throw new AgentError('bad-request', 'it has more cells than the header; quote its text');
+  const swallowed = cells.flatMap(rowsInside);
+  if (swallowed.length > 0)
+    throw new AgentError(
+      'bad-request',
+      `a quote in this row spans ${plural(swallowed.length, 'line')} with CIDs, and none of ` +
+        'these rows is imported; double each quote in a name, and put that name in quotes',
+    );
   const pin: Record<string, string | number> = { cid: '' };
   for (const [i, field] of fields.entries()) {
     const cell = cells[i] ?? '';

@@ -238,3 +238,11 @@ test.each([
 ])('a workbook in the format %s is to be saved as CSV', async (_, start) => {
   await expect(pinsOf(Buffer.from(start, 'latin1'))).rejects.toThrow('save its sheet as CSV');
 });
+
+test('rows that a stray quote swallows are reported', async () => {
+  const text = `cid,name\n${cid},"Heroes\n${cid},plain\n${cid},single 7"\n${cid},last\n`;
+  expect(await pinsOf(Buffer.from(text))).toMatchObject([
+    { error: expect.stringContaining('spans 2 lines') },
+    { cid, name: 'last' },
+  ]);
+});
