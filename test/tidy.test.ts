@@ -40,6 +40,7 @@ const pureLayers: Record<string, readonly string[]> = {
     'replication/plan',
     'search/plan',
   ],
+  'locks/rules': ['base', 'wire'],
   'fleet/rules': ['base', 'wire'],
   'fleet/filecoin/rules': ['base', 'wire'],
   'monitoring/rules': ['base', 'wire', 'wording'],
@@ -66,6 +67,7 @@ const features = [
   'fleet',
   'search',
   'monitoring',
+  'locks',
 ];
 const contentFeatures = ['pins', 'publish', 'names', 's3', 'backup'];
 const belowPins = ['base', 'wire', 'system', 'catalog', 'content', 'node'];
@@ -98,6 +100,7 @@ const layers: Record<string, readonly string[]> = {
   fleet: [...belowNode, 'daemons', 'node', 'health', 'replication', 'operations'],
   search: [...belowNode, 'node', 'health'],
   monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
+  locks: [...belowNode, 'node'],
   client: ['base'],
   mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
   status: [...belowNode, ...features],

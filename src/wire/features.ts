@@ -3,7 +3,7 @@ import { AgentError } from '../base/error.ts';
 import { isOlder } from '../base/version-order.ts';
 
 /** The state version with which the log records that every member has reached a release. */
-const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3, '0.6': 4 } as const;
+const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3, '0.6': 4, '0.7': 5 } as const;
 export type Release = keyof typeof stateVersions;
 const releases = Object.keys(stateVersions) as Release[];
 
@@ -55,6 +55,10 @@ const features = {
   'chain-renewal': { release: '0.6', what: 'a chain store can be renewed' },
   // Keep the policy when the name is made private.
   'bucket-policies': { release: '0.6', what: 'a bucket can get a policy' },
+  // Never take over the lock of a dead holder.
+  locks: { release: '0.7', what: 'a lock can be taken' },
+  // Spend the token at its first use, and ignore its rank.
+  'token-terms': { release: '0.7', what: 'a join token can have several uses or a rank' },
 } as const satisfies Record<string, { release: Release; what: string }>;
 export type Feature = keyof typeof features;
 

@@ -19,9 +19,12 @@ const secretReads = new Set([
   '/v1/s3-seed',
 ]);
 
+/** It comes every few seconds, and would push all other entries out of the log. */
+const renewal = '/v1/locks/{name}/renew';
+
 /** For a route that needs the token: whether its requests are recorded. */
 export const isAudited = ({ method, url }: Route): boolean =>
-  method !== 'GET' || secretReads.has(url);
+  method === 'GET' ? secretReads.has(url) : url !== renewal;
 
 const subjectFields = ['cid', 'key', 'id', 'requestid', 'node', 'to', 'daemon_name', 'action'];
 const listFields = ['operations', 'pin', 'unpin'];

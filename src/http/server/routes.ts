@@ -1,4 +1,5 @@
 /** The routes of the HTTP port: our API, the private gateway, and the APIs that share its port. */
+
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
 import { createCompatRoutes } from '../compat/dashboard/routes.ts';
@@ -19,6 +20,7 @@ import { createIdentityRoutes } from '../v1/identity.ts';
 import { createIndexingRoutes } from '../v1/indexing.ts';
 import { createIpnsRoutes } from '../v1/ipns.ts';
 import { createKuboPinsRoute } from '../v1/kubo-pins.ts';
+import { createLockRoutes } from '../v1/lock.ts';
 import { createNameRoutes } from '../v1/name.ts';
 import { createNetworkKeyRoutes } from '../v1/network-key.ts';
 import { createOperationRoutes } from '../v1/operation.ts';
@@ -71,6 +73,7 @@ export function routesOfAgent(
     ...createAuthorityRoutes(agent),
     ...createEventRoutes(agent),
     ...createHistoryRoutes(agent),
+    ...createLockRoutes(agent),
     ...createAlertRoutes(agent),
     ...createSettingRoutes(agent),
     ...createWhatIfRoutes(agent),

@@ -5,9 +5,9 @@
 import type { Scope } from '../../wire/api-token.ts';
 import type { Route } from './route.ts';
 
-/** Content, pins, names, shares and the shared index. */
+/** Content, pins, names, shares, locks and the shared index. */
 const content =
-  /^\/(v1\/(content|pins|names|public|shares|index|indexing|kubo\/pins)|pinning\/pins)(\/|$)/;
+  /^\/(v1\/(content|pins|names|public|shares|locks|index|indexing|kubo\/pins)|pinning\/pins)(\/|$)/;
 /** Whoever has it controls the IPNS name for good. */
 const nameKey = '/v1/names/{name}/key';
 /** Listings of keys and join tokens. They hold no secret, but only operators need them. */

@@ -13,6 +13,7 @@ export * from './daemons.ts';
 export * from './errors.ts';
 export * from './events.ts';
 export * from './identity.ts';
+export * from './locks.ts';
 export * from './monitoring.ts';
 export * from './names.ts';
 export * from './operations.ts';

@@ -13,6 +13,7 @@ export const Problem = z.object({
     .optional()
     .describe('The wrong fields of a `bad-request`'),
   currentVersion: z.int().nullable().optional().describe('The version that caused a `conflict`'),
+  fence: z.int().optional().describe('The fence of the holder of a lock that is taken'),
   appliedIndex: z.int().optional().describe('How far the node is that found nothing'),
   staleMs: z.number().nullable().optional(),
   candidates: z.array(Candidate).optional().describe('Why a transfer of leadership failed'),

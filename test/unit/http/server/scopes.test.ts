@@ -25,6 +25,9 @@ const withGrant = ['GET /view/{grant}/{cid}', 'GET /view/{grant}/{cid}/{path}'];
 const contentChanges = [
   'DELETE /pinning/pins/{requestid}',
   'DELETE /v1/index/{type}/{key}',
+  'DELETE /v1/locks/{name}',
+  'POST /v1/locks/{name}',
+  'POST /v1/locks/{name}/renew',
   'DELETE /v1/names/{name}',
   'DELETE /v1/names/{name}/files/{path}',
   'DELETE /v1/names/{name}/follow',

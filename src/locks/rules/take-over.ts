@@ -1,0 +1,49 @@
+/**
+ * The leader's count of the time since each lock was renewed. It runs on the leader's monotonic
+ * clock, and each leader starts from nothing, so an election never shortens a lock's life.
+ */
+import type { LogIndex, Ms } from '../../base/brand.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { lockRows, lockTtlMsMax } from '../../wire/lock.ts';
+import type { LockRow } from './changes.ts';
+import { takeOverAfterMs } from './timetable.ts';
+
+export interface Clocks {
+  /** Read after the rows. */
+  readonly monoMs: Ms;
+  /** The wall time that most voters have reached. */
+  readonly reachedWallMs: Ms;
+}
+
+export interface TakeOverWatch {
+  /** The removals of the locks that have run out. Each loses against a renewal in flight. */
+  due(rows: readonly LockRow[], clocks: Clocks): SimpleCommand[];
+  /** Whether this leader has led for so long that no job of an earlier epoch can still run. */
+  hasOutlastedEpochs(monoMs: Ms): boolean;
+}
+
+interface Sighting {
+  readonly version: LogIndex;
+  readonly sinceMs: Ms;
+}
+
+export function createTakeOverWatch(beganMs: Ms): TakeOverWatch {
+  let sightings = new Map<string, Sighting>();
+  return {
+    due(rows, { monoMs, reachedWallMs }) {
+      const before = sightings;
+      sightings = new Map();
+      return rows.flatMap(({ id, value, version }) => {
+        const last = before.get(id);
+        const sinceMs = last?.version === version ? last.sinceMs : monoMs;
+        sightings.set(id, { version, sinceMs });
+        const isOver =
+          value.heldUntilMs === null
+            ? monoMs - sinceMs >= takeOverAfterMs(value.ttlMs)
+            : reachedWallMs >= value.heldUntilMs;
+        return isOver ? [lockRows.remove(id, version)] : [];
+      });
+    },
+    hasOutlastedEpochs: (monoMs) => monoMs - beganMs >= takeOverAfterMs(lockTtlMsMax),
+  };
+}
