@@ -1,7 +1,9 @@
 /** Queries about join tokens, certificates, revocations and the private network's keys. */
+
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import type { Refusal } from '../wire/certificate.ts';
+import { revokedMark } from '../wire/shared-token.ts';
 import { defineQuery, rowsOf, statement } from './query.ts';
 import type { TokenRow } from './schema.ts';
 
@@ -95,7 +97,10 @@ export function tokenRefusal(token: TokenRow | null, asked: TokenQuestion): Refu
 /** The refusal that using the token would get, according to the entries applied here. */
 export const tokensRefusal = defineQuery(tokenQuestion, (db, asked) => {
   const row = statement(db, 'SELECT * FROM tokens WHERE id = ?').get(asked.id);
-  return { refusal: tokenRefusal((row as TokenRow | undefined) ?? null, asked) };
+  const refusal = tokenRefusal((row as TokenRow | undefined) ?? null, asked);
+  if (refusal?.code !== 'token-used' || row?.used_by !== revokedMark) return { refusal };
+  // The text of the refusal at apply time is part of the digest, and can't change.
+  return { refusal: { ...refusal, detail: refusal.detail.replace('used by ', '') } };
 });
 
 export interface NetworkKeyRecord {

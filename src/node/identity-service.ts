@@ -9,6 +9,7 @@ import { whyGone } from '../consensus/departures.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
+import { sharedTokenRows } from '../wire/shared-token.ts';
 import type { Config } from './config/config.ts';
 import { setupOf } from './config/setup.ts';
 import type { Stores } from './datadir/stores.ts';
@@ -272,6 +273,10 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         },
         ask: (peer, name, body, timeoutMs) => mesh.request(peer, name, body, { timeoutMs }),
         linked,
+        sharedToken: async (id) =>
+          sharedTokenRows.read(
+            (await stores.catalog.query('index.get', sharedTokenRows.at(id))).value,
+          ),
         tokens: async () => {
           const { value } = await stores.catalog.query('tokens.list', {});
           return value.tokens;

@@ -9,7 +9,7 @@ import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, type ErrorCode } from '../base/error.ts';
 import { checked } from './decode-checked.ts';
 import { hex32 } from './fields.ts';
-import { type Certificate, certificateSchema, rankOf, roles } from './member.ts';
+import { type Certificate, certificateSchema, rankOf, rankWithinMax, roles } from './member.ts';
 
 /** Largest signed statement as text. */
 export const statementCharactersMax = 2048;
@@ -119,6 +119,10 @@ export const grantSchema = z.looseObject({
   /** null: the machine chooses. */
   name: certificateSchema.shape.name.nullable(),
   zone: certificateSchema.shape.zone.nullable(),
+  /** The rank within the role. Without it, the machine chooses. */
+  rank: z.int().min(0).max(rankWithinMax).optional(),
+  /** Set if it admits several machines (shared-token.ts). */
+  uses: z.int().min(2).optional(),
 });
 export type Grant = Readonly<z.infer<typeof grantSchema>>;
 

@@ -36,6 +36,8 @@ export function rightsOf(role: Role, workersMayLead: boolean): { votes: boolean;
   }
 }
 
+export const rankWithinMax = 999;
+
 /**
  * One number for the order: the role first, then the operator's optional rank (0..999) within
  * it.

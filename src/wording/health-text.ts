@@ -95,6 +95,7 @@ export const warningTitle = phrasesOf(
     'only-master': 'Only one master',
     'content-not-announced': 'Content port not announced',
     'zone-holds-majority': 'One zone holds the majority',
+    'rank-not-certified': 'Rank not certified',
     'zone-not-certified': 'Zone not certified',
     'not-dialable': 'Cannot be dialled',
     'daemons-missing': 'Daemons missing',

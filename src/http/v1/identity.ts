@@ -3,7 +3,9 @@
  * creates it.
  */
 import { z } from 'zod';
-import { roles } from '../../wire/member.ts';
+import type { TokenReport } from '../../node/trust/api.ts';
+import { rankWithinMax, roles } from '../../wire/member.ts';
+import { tokenUsesMax } from '../../wire/shared-token.ts';
 import type { Agent } from '../agent.ts';
 import { orDuration } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
@@ -13,7 +15,13 @@ const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/, {
 });
 const role = z.enum(roles);
 const zone = z.string().min(1).max(63);
+const rank = z.int().min(0).max(rankWithinMax).describe('Within the role; the highest leads');
 const ttlSecondsMax = 30 * 86_400;
+
+const shown = ({ expiresAtMs, ...rest }: TokenReport) => ({
+  ...rest,
+  expiresAt: new Date(expiresAtMs).toISOString(),
+});
 
 export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
   return [
@@ -21,12 +29,14 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
       operationId: 'createJoinToken',
       method: 'POST',
       url: '/v1/tokens',
-      summary: 'Makes a one-time token for `bellwether join`; only a master can',
+      summary: 'Makes a token for `bellwether join`; only a master can',
       access: 'write',
       body: z.strictObject({
         role,
         name: name.optional(),
         zone: zone.optional(),
+        rank: rank.optional(),
+        uses: z.int().min(1).max(tokenUsesMax).optional().describe('For workers and leechers'),
         ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).default(3600),
       }),
       answers: {
@@ -37,15 +47,17 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
         403: { description: 'This node is not a master' },
       },
       handle: async ({ body }, { reply }) => {
-        const { token, id, role, name, expiresAtMs } = await agent.identity().createToken({
+        const { expiresAtMs, ...made } = await agent.identity().createToken({
           role: body.role,
           name: body.name ?? null,
           zone: body.zone ?? null,
+          rank: body.rank,
+          uses: body.uses,
           ttlMs: body.ttlSeconds * 1000,
         });
         const expiresAt = new Date(expiresAtMs).toISOString();
         reply.code(201);
-        return { token, id, role, name, expiresAt };
+        return { ...made, expiresAt };
       },
     }),
     route({
@@ -60,12 +72,21 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
           schema: 'JoinTokenList',
         },
       },
-      handle: async () => ({
-        tokens: (await agent.identity().tokens()).map(({ expiresAtMs, ...rest }) => ({
-          ...rest,
-          expiresAt: new Date(expiresAtMs).toISOString(),
-        })),
-      }),
+      handle: async () => ({ tokens: (await agent.identity().tokens()).map(shown) }),
+    }),
+    route({
+      operationId: 'revokeJoinToken',
+      method: 'DELETE',
+      url: '/v1/tokens/{id}',
+      summary: 'Lets a join token admit no more machines; only a master can',
+      access: 'write',
+      params: z.object({ id: z.string().regex(/^[0-9a-f]{16}$/, 'It takes 16 hex digits') }),
+      answers: {
+        200: { description: 'The token, which is no longer `open`', schema: 'JoinToken' },
+        403: { description: 'This node is not a master' },
+        404: { description: 'No such token' },
+      },
+      handle: async ({ params }) => shown(await agent.identity().revokeToken(params.id)),
     }),
     route({
       operationId: 'setMemberRole',
@@ -74,7 +95,7 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
       summary: 'Certifies a member in another role, in place; only a master can',
       access: 'write',
       params: z.object({ name: z.string().min(1).max(128) }),
-      body: z.strictObject({ role, zone: zone.optional() }),
+      body: z.strictObject({ role, zone: zone.optional(), rank: rank.optional() }),
       answers: {
         200: {
           description: 'It has the role; the member itself follows within a second of hearing it',
@@ -85,7 +106,7 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
         409: { description: 'It would leave no master, or nobody who may lead' },
       },
       handle: ({ params, body }) =>
-        agent.identity().setRole(params.name, body.role, body.zone ?? null),
+        agent.identity().setRole(params.name, body.role, body.zone ?? null, body.rank ?? null),
     }),
     route({
       operationId: 'revokeMember',

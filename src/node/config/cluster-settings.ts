@@ -2,9 +2,11 @@
  * The settings that can be set for the whole cluster, and the configuration that follows them while
  * the agent runs. A value from the node's own file, environment or flags overrides the cluster's.
  */
+
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { expecting } from '../../base/expected-value.ts';
+import { didYouMean } from '../../base/suggest.ts';
 import { copiesDefault } from '../../catalog/pin-request.ts';
 import { defaultRules, ruleNames } from '../../wire/alert-rules.ts';
 import type { SettingValue } from '../../wire/monitoring-rows.ts';
@@ -53,6 +55,8 @@ export function checkClusterWide(key: string): z.ZodType {
   }
   const isLocal = schema !== undefined && !(schema instanceof z.ZodObject);
   const why = isLocal ? "it is set in each node's own configuration" : 'no such setting';
+  const hint = isLocal ? '' : didYouMean(key, clusterWideKeys);
+  if (hint !== '') throw refuse(`${why}${hint}`);
   const others = clusterWideKeys.filter((one) => !one.startsWith('alerts.')).join(', ');
   throw refuse(`${why}; the cluster-wide ones are ${others} and alerts.rules.RULE.FIELD`);
 }

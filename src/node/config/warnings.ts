@@ -6,6 +6,7 @@
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import type { EngineName } from '../../wire/enums.ts';
 import type { Certificate } from '../../wire/member.ts';
+import { rankOf } from '../../wire/member.ts';
 import type { warningTitle } from '../../wording/health-text.ts';
 import type { CodeOf } from '../../wording/phrases.ts';
 import type { Config } from './config.ts';
@@ -17,7 +18,7 @@ export interface Warning {
   readonly remedy: string;
 }
 
-type Member = Pick<Certificate, 'name' | 'role' | 'leads' | 'zone'>;
+type Member = Pick<Certificate, 'name' | 'role' | 'leads' | 'zone'> & { readonly rank?: number };
 
 /** Warns if the loss of one machine would leave no possible leader, or no master to admit nodes. */
 function masterWarnings(members: readonly Member[]): Warning[] {
@@ -55,6 +56,21 @@ export function contentWarnings({ announce, content, role }: Config): Warning[] 
         'announce is set and content.port is not: outside peers cannot reach the content ' +
         'on this node',
       remedy: 'set content.port, open that port too, and restart the agent',
+    },
+  ];
+}
+
+/** The configured rank counts only when the node gets its first certificate. */
+function rankWarnings({ nodeId, rank }: Config, members: readonly Member[]): Warning[] {
+  const own = members.find(({ name }) => name === nodeId);
+  if (rank === 0 || !own?.leads || own.rank === undefined) return [];
+  const certified = own.rank - rankOf(own.role);
+  if (certified === rank) return [];
+  return [
+    {
+      code: 'rank-not-certified',
+      detail: `this node was started with rank ${rank}, but its certificate has ${certified}`,
+      remedy: `role set ${nodeId} ${own.role} --rank ${rank}, or remove it from the configuration`,
     },
   ];
 }
@@ -102,6 +118,7 @@ export const warningsOf = (
   ...voteWarnings(undialable),
   ...contentWarnings(config),
   ...zoneWarnings(config, members, zone),
+  ...rankWarnings(config, members),
 ];
 
 /** `kuboDown` says why this machine's kubo can't be used, or is null. */

@@ -9,13 +9,27 @@ export interface TokenMade {
   readonly id: string;
   readonly role: Role;
   readonly name: string | null;
+  readonly rank: number | null;
+  readonly uses: number;
   readonly expiresAtMs: Ms;
+}
+
+/** A null lets the machine choose. */
+export interface TokenWish extends Pick<TokenMade, 'role' | 'name'> {
+  /** Within the role; by default the machine chooses. */
+  readonly rank?: number | undefined;
+  /** @default 1 */
+  readonly uses?: number | undefined;
+  readonly zone: string | null;
+  readonly ttlMs: Ms;
 }
 
 export interface TokenReport extends Omit<TokenMade, 'token'> {
   readonly zone: string | null;
-  readonly state: 'open' | 'used' | 'expired';
+  readonly state: 'open' | 'used' | 'expired' | 'revoked';
+  /** The last key that has used it, and their number. */
   readonly usedBy: PeerId | null;
+  readonly used: number;
 }
 
 export type RoleSet = Answer<'RoleChange'>;
@@ -62,12 +76,9 @@ export interface Vault {
 
 /** Manages the members' identities and roles. Only masters hold the CA key that signs them. */
 export interface IdentityApi {
-  createToken(asked: {
-    role: Role;
-    name: string | null;
-    zone: string | null;
-    ttlMs: Ms;
-  }): Promise<TokenMade>;
+  createToken(asked: TokenWish): Promise<TokenMade>;
+  /** The machines that have joined with it stay members. */
+  revokeToken(id: string): Promise<TokenReport>;
   tokens(): Promise<TokenReport[]>;
   signApiToken(claims: object): Promise<string>;
   readonly vault: Vault;
@@ -77,7 +88,7 @@ export interface IdentityApi {
    */
   revoke(member: string, reason: string): Promise<Revoked>;
   /** Certifies a member in another role, in place. */
-  setRole(name: string, role: Role, zone: string | null): Promise<RoleSet>;
+  setRole(name: string, role: Role, zone: string | null, rank: number | null): Promise<RoleSet>;
   /** The CA keys, and which of them certified each member. */
   authorities(): AuthorityReport;
   /** Creates a new CA key, which signs from now on. Former keys are still accepted. */

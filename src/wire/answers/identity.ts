@@ -1,15 +1,23 @@
 /** Join tokens, roles, the CA's keys and the network keys. */
 import { z } from 'zod';
 import { MemberState, Role } from './cluster.ts';
-import { flag, int, text, texts, time } from './parts.ts';
+import { flag, int, rank, text, texts, time } from './parts.ts';
 
-const joinToken = { id: text, role: Role, name: text.nullable(), expiresAt: time };
+const joinToken = {
+  id: text,
+  role: Role,
+  name: text.nullable(),
+  expiresAt: time,
+  uses: int.optional().describe('How many machines it admits'),
+  rank: int.nullable().optional().describe('Within the role; null: the machine chooses'),
+};
 export const NewJoinToken = z.object({ token: text, ...joinToken });
 export const JoinToken = z.object({
   ...joinToken,
   zone: text.nullable(),
-  state: z.enum(['open', 'used', 'expired']),
-  usedBy: text.nullable(),
+  state: z.enum(['open', 'used', 'expired', 'revoked']),
+  usedBy: text.nullable().describe('The last machine that has used it'),
+  used: int.optional().describe('How many machines have'),
 });
 export const JoinTokenList = z.object({ tokens: z.array(JoinToken) });
 
@@ -17,6 +25,7 @@ export const RoleChange = z.object({
   name: text,
   peerId: text,
   role: Role,
+  rank,
   was: Role,
   zone: text,
   /** False if the member record and the certificate already matched. */

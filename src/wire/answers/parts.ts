@@ -23,3 +23,7 @@ export const next = text.nullable().describe('Goes into `after`; null at the end
 export type DeepReadonly<T> = T extends object
   ? { readonly [K in keyof T]: DeepReadonly<T[K]> }
   : T;
+
+export const rank = int
+  .optional()
+  .describe('The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999');

@@ -1,5 +1,5 @@
 /**
- * The master's side of joining: creates one-time tokens, exchanges a token for a certificate, and
+ * The master's side of joining: creates join tokens, exchanges a token for a certificate, and
  * renews certificates. A token's grant is signed when the token is created. Its log entry, which
  * any leader could write, therefore proves only that it is unused. The CA's secret key is sent to
  * masters only.
@@ -28,12 +28,14 @@ import { encodeJoinToken } from '../../../wire/join-token.ts';
 import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import type { Setup } from '../../../wire/setup.ts';
+import { revokedMark, sharingRoles } from '../../../wire/shared-token.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AgentMetrics } from '../../telemetry/metrics.ts';
-import type { IdentityApi, RequestServer, TokenMade, TokenReport } from '../api.ts';
+import type { IdentityApi, RequestServer, TokenMade, TokenReport, TokenWish } from '../api.ts';
 import { claimsFor, keysOf, renewed, signCertificate } from '../credentials.ts';
 import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
+import { checkRank } from '../rules/role-rules.ts';
 import { signStatement } from '../signatures.ts';
 import { mustLetIn } from '../trust-anchors.ts';
 import { authorityRequest, type CaKeyStore, keyProofRequest } from './key-store.ts';
@@ -42,6 +44,7 @@ import { createRevoke } from './revocation.ts';
 import { createRoles, type RolesDeps } from './roles.ts';
 import { createRotation, type RotationDeps } from './rotation.ts';
 import type { TokenCheck } from './token-check.ts';
+import { createTokenUses, type TokenUsesDeps } from './token-uses.ts';
 import { createVault, type VaultDeps } from './vault.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
@@ -50,6 +53,7 @@ const peersSentMax = 64;
 
 export interface EnrolmentDeps
   extends Omit<RolesDeps, 'issue' | 'members' | 'custody'>,
+    TokenUsesDeps,
     Pick<RotationDeps, 'catchUp' | 'ask' | 'linked'> {
   /** Holds the signing key where this node is a master. */
   readonly keyStore: CaKeyStore;
@@ -82,9 +86,22 @@ function dialable(lists: readonly (readonly string[])[]): string[] {
   return orderedByUse([...new Set(bare)]);
 }
 
+function checkWish({ role, name, rank = 0, uses = 1 }: TokenWish): void {
+  checkRank(role, rank);
+  if (uses === 1) return;
+  if (!sharingRoles.includes(role))
+    throw new AgentError(
+      'bad-request',
+      `uses: only workers and leechers can share a token; make one for each ${role}`,
+    );
+  if (name !== null)
+    throw new AgentError('bad-request', "name: a token for several machines can't fix the name");
+}
+
 export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   const { trust, clock, directory, metrics } = deps;
   const names = createNameReservations(deps);
+  const tokenUses = createTokenUses(deps);
 
   const masters = () => directory.configuration().members.filter(({ role }) => role === 'master');
 
@@ -128,22 +145,28 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
         peerId === directory.self ? deps.addresses() : directory.infoOf(peerId).addresses,
       );
 
-  async function createToken(asked: {
-    readonly role: Role;
-    readonly name: string | null;
-    readonly zone: string | null;
-    readonly ttlMs: Ms;
-  }): Promise<TokenMade> {
+  async function createToken(asked: TokenWish): Promise<TokenMade> {
+    checkWish(asked);
     await deps.catchUp();
     const pair = authority();
-    const { role, name, zone, ttlMs } = asked;
+    const { role, name, zone, rank = null, uses = 1, ttlMs } = asked;
     if (name !== null) names.refuseTaken(name, null);
     const addresses = dialable([deps.addresses(), ...addressesOf('master')]);
     if (addresses.length === 0)
       throw new AgentError('unavailable', 'this node has no address that others could dial');
     const id = randomBytes(8).toString('hex');
     const secret = randomBytes(16).toString('hex');
-    const grant: Grant = { v: 1, iss: trust.clusterId, id, hash: hashOf(secret), role, name, zone };
+    const grant: Grant = {
+      v: 1,
+      iss: trust.clusterId,
+      id,
+      hash: hashOf(secret),
+      role,
+      name,
+      zone,
+      ...(rank !== null && { rank }),
+      ...(uses > 1 && { uses }),
+    };
     const expiresAtMs = clock.wallMs() + ttlMs;
     const statement = await signStatement(pair, 'grant', grant);
     const command = { type: 'token.put', id, hash: grant.hash, grant: statement } as const;
@@ -152,7 +175,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const { sending: networkKey } = deps.networkKeys.keys();
     const known = { clusterId: trust.clusterId, networkKey, authority: pair.x };
     const token = { ...known, id, secret, role, addresses: addresses.slice(0, addressesMax) };
-    return { token: encodeJoinToken(token), id, role, name, expiresAtMs };
+    return { token: encodeJoinToken(token), id, role, name, rank, uses, expiresAtMs };
   }
 
   async function readGrant(text: string): Promise<Grant> {
@@ -164,10 +187,28 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     return grant;
   }
 
-  /** The name that a token assigns; null if the joining machine chooses. */
-  async function nameIn(id: string): Promise<string | null> {
-    const made = (await deps.tokens()).find((token) => token.id === id);
-    return made === undefined ? null : (await readGrant(made.grant)).name;
+  const recordOf = async (id: string): Promise<TokenRecord | undefined> =>
+    (await deps.tokens()).find((token) => token.id === id);
+
+  /** Spends one use of the token, and returns the text of its grant. */
+  async function spend(from: PeerId, { id, name }: Enrol, hash: string): Promise<string> {
+    const text = (await recordOf(id))?.grant;
+    const grant = text === undefined ? null : await readGrant(text);
+    // Check the name first, because a refused machine must not cost a use.
+    const wanted = grant?.name ?? name;
+    if (wanted !== null) {
+      names.refuseTaken(wanted, from);
+      names.promise(wanted, from);
+    }
+    // The key that used a token may present it again at any time, and each time costs an entry.
+    const paced = (command: Command) =>
+      deps.peers.pace.write(from, 'enrol', () => deps.propose(command, proposeTimeoutMs));
+    if (text === undefined || grant?.uses === undefined) {
+      const used = await applied({ type: 'token.use', id, hash, peer: from }, paced);
+      return (used as { grant: string }).grant;
+    }
+    await tokenUses.spend(grant, from, (command) => deps.propose(command, proposeTimeoutMs));
+    return text;
   }
 
   async function enrol(from: PeerId, asked: Enrol): Promise<Uint8Array> {
@@ -175,17 +216,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const secretHash = hashOf(asked.secret);
     const use = { id: asked.id, hash: secretHash, peer: from };
     await deps.tokenCheck.check(use);
-    // Check the name first, because the token can be used only once.
-    const wanted = (await nameIn(asked.id)) ?? asked.name;
-    if (wanted !== null) {
-      names.refuseTaken(wanted, from);
-      names.promise(wanted, from);
-    }
-    // The key that used a token may present it again at any time, and each time costs an entry.
-    const paced: typeof deps.propose = (command, timeoutMs) =>
-      deps.peers.pace.write(from, 'enrol', () => deps.propose(command, timeoutMs));
-    const used = await applied({ type: 'token.use', ...use }, paced);
-    const { grant: text } = used as { grant: string };
+    const text = await spend(from, asked, secretHash);
     // A repeated token must not bring back rights that were since revoked or lost in a rotation.
     await deps.catchUp();
     const pair = authority();
@@ -199,7 +230,14 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const { role } = grant;
     const zone = grant.zone ?? asked.zone ?? 'default';
     const { workersMayLead } = deps;
-    const subject = { peerId: from, name, role, zone, rank: asked.rank, workersMayLead };
+    const subject = {
+      peerId: from,
+      name,
+      role,
+      zone,
+      rank: grant.rank ?? asked.rank,
+      workersMayLead,
+    };
     const certificate = await issue(claimsFor(trust.clusterId, subject, clock.wallMs()));
     const { claims: newest } = await trust.examine(from, certificate);
     deps.event('certificate-issued', { name, role, peer: from });
@@ -253,12 +291,32 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
         throw thrown;
       });
       if (allowed === null) continue;
-      const { role, name, zone } = allowed;
-      const over = expiresAtMs < clock.wallMs();
-      const state = usedBy !== null ? 'used' : over ? 'expired' : 'open';
-      list.push({ id, role, name, zone, expiresAtMs, state, usedBy });
+      const { role, name, zone, rank = null, uses = 1 } = allowed;
+      const isRevoked = usedBy === revokedMark;
+      const single = usedBy === null || isRevoked ? [] : [usedBy];
+      const users = uses > 1 ? ((await deps.sharedToken(id))?.value.usedBy ?? []) : single;
+      const unspent = expiresAtMs < clock.wallMs() ? 'expired' : 'open';
+      const state = isRevoked ? 'revoked' : users.length >= uses ? 'used' : unspent;
+      const use = { uses, used: users.length, usedBy: users.at(-1) ?? null };
+      list.push({ id, role, name, zone, rank, expiresAtMs, state, ...use });
     }
     return list;
+  }
+
+  async function revokeToken(id: string): Promise<TokenReport> {
+    await deps.catchUp();
+    authority();
+    const reportOf = async () => (await tokens()).find((token) => token.id === id);
+    const [report, record] = [await reportOf(), await recordOf(id)];
+    if (report === undefined || record === undefined)
+      throw new AgentError('not-found', `no join token has the id ${id}; 'token ls' lists them`);
+    // The others admit nobody anyway.
+    if (report.state !== 'open') return report;
+    await tokenUses.revoke(await readGrant(record.grant), (command) =>
+      deps.propose(command, proposeTimeoutMs),
+    );
+    await deps.catchUp();
+    return (await reportOf()) ?? report;
   }
 
   const roles = createRoles({
@@ -268,9 +326,9 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     custody: deps.keyStore,
   });
 
-  async function setRole(name: string, role: Role, zone: string | null) {
+  async function setRole(name: string, role: Role, zone: string | null, rank: number | null) {
     authority();
-    return roles.set(name, role, zone);
+    return roles.set(name, role, zone, rank);
   }
 
   function onAuthority(from: PeerId): Uint8Array {
@@ -303,5 +361,5 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   });
   const signApiToken = async (claims: object): Promise<string> =>
     signStatement(authority(), 'api-token', claims);
-  return { createToken, signApiToken, vault, tokens, revoke, setRole, ...rotation };
+  return { createToken, revokeToken, signApiToken, vault, tokens, revoke, setRole, ...rotation };
 }

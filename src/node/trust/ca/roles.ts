@@ -15,9 +15,10 @@ import type { Command, CommandResult } from '../../../wire/command.ts';
 import type { EmitEvent } from '../../../wire/event.ts';
 import type { Certificate, Role } from '../../../wire/member.ts';
 import { commit } from '../../replica/commit.ts';
+import { unknownMember } from '../../replica/unknown-member.ts';
 import type { RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
-import { inRole, whyNotRole } from '../rules/role-rules.ts';
+import { checkRank, inRole, whyNotRole } from '../rules/role-rules.ts';
 import type { Verifier } from '../verifier.ts';
 import type { CaKeyHolders } from './key-store.ts';
 
@@ -49,8 +50,8 @@ export interface RolesDeps {
 }
 
 export interface Roles {
-  /** `zone`: the member's new failure zone; null keeps the current one. */
-  set(name: string, role: Role, zone?: string | null): Promise<RoleSet>;
+  /** A null keeps the member's failure zone, or its rank within the role. */
+  set(name: string, role: Role, zone?: string | null, rank?: number | null): Promise<RoleSet>;
 }
 
 const isSame = (a: Certificate, b: Certificate): boolean =>
@@ -127,11 +128,17 @@ export function createRoles(deps: RolesDeps): Roles {
     }
   }
 
-  async function set(name: string, role: Role, zone: string | null = null): Promise<RoleSet> {
+  async function set(
+    name: string,
+    role: Role,
+    zone: string | null = null,
+    rank: number | null = null,
+  ): Promise<RoleSet> {
+    checkRank(role, rank);
     const member = deps.members().find((one) => one.name === name);
-    if (member === undefined) throw new AgentError('not-found', `no member is called ${name}`);
+    if (member === undefined) throw unknownMember(name, deps.members());
     const { workersMayLead } = deps;
-    const next = { ...inRole(member, role, workersMayLead), zone: zone ?? member.zone };
+    const next = { ...inRole(member, role, workersMayLead, rank), zone: zone ?? member.zone };
     const { peerId } = next;
     const why = whyNotRole(deps.members(), peerId, next);
     if (why !== null) throw new AgentError('conflict', why);
@@ -157,14 +164,14 @@ export function createRoles(deps: RolesDeps): Roles {
   }
 
   async function change(member: Certificate, next: Certificate): Promise<RoleSet> {
-    const { name, peerId, role, zone } = next;
+    const { name, peerId, role, rank, zone } = next;
     const steps = [() => record(next), () => certifyAs(member, next)];
     if (next.votes && !member.votes) steps.reverse();
     const changed = !(isSame(member, next) && (await isCertified(next)));
     const handedOver = changed && (await transferIfNeeded(next));
     if (changed) for (const step of steps) await step();
     if (changed) deps.event('role-set', { name, peer: peerId, role, was: member.role, zone });
-    return { name, peerId, role, was: member.role, zone, changed, handedOver };
+    return { name, peerId, role, rank, was: member.role, zone, changed, handedOver };
   }
 
   return { set };

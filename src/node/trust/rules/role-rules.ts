@@ -1,11 +1,23 @@
 /** Pure rules for changing a member's role. Consensus checks the effect on the voters. */
 import type { PeerId } from '../../../base/brand.ts';
+import { AgentError } from '../../../base/error.ts';
 import { type Certificate, type Role, rankOf, rightsOf } from '../../../wire/member.ts';
 
-/** The member record in another role. It keeps its rank within the role if that role may lead. */
-export function inRole(member: Certificate, role: Role, workersMayLead: boolean): Certificate {
+/** Throws if a rank within the role is given, and that role never leads. */
+export function checkRank(role: Role, rank: number | null): void {
+  if (rank && !rightsOf(role, true).leads)
+    throw new AgentError('bad-request', `rank ${rank}: a ${role} never leads, so it has no rank`);
+}
+
+/** The member record in another role. By default it keeps its rank within a role that may lead. */
+export function inRole(
+  member: Certificate,
+  role: Role,
+  workersMayLead: boolean,
+  rank: number | null = null,
+): Certificate {
   const rights = rightsOf(role, workersMayLead);
-  const within = rights.leads ? member.rank - rankOf(member.role) : 0;
+  const within = rank ?? (rights.leads ? member.rank - rankOf(member.role) : 0);
   return { ...member, role, rank: rankOf(role, within), ...rights };
 }
 
