@@ -89,6 +89,11 @@ export function createFacade(context: Context, services: Services): Facade {
     member: (name) => joined(view).member(name),
     identity: () => ({
       ...joined(node).identity,
+      createToken: async (asked) => {
+        if ((asked.uses ?? 1) > 1 || asked.rank !== undefined)
+          await joined(services.features).require('token-terms');
+        return joined(node).identity.createToken(asked);
+      },
       retireAuthority: async (force) => {
         await access.tokens.signAnew(ownProposalTimeoutMs);
         return joined(node).identity.retireAuthority(force);
@@ -97,6 +102,8 @@ export function createFacade(context: Context, services: Services): Facade {
     get operations() {
       return joined(services.maintenance).operations;
     },
+    askMember: services.memberRelay.ask,
+    locks: () => joined(services.locks),
     events: events.after,
     eventsSince: events.since,
     nextEvent: events.nextSeq,

@@ -14,6 +14,7 @@ import { createDaemonServices, type DaemonServices } from '../fleet/daemon-servi
 import { type Filecoin, startFilecoin } from '../fleet/filecoin/filecoin.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
+import { type Locks, startLocks } from '../locks/locks.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
 import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
 import {
@@ -32,6 +33,7 @@ import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
 import { type Search, startSearch } from '../search/search.ts';
+import { createMemberRelay, type MemberRelay } from '../status/member-relay.ts';
 import { leaderlessReason } from '../status/mode.ts';
 import { createNodeView, type NodeView } from '../status/node-view.ts';
 import type { Command } from '../wire/command.ts';
@@ -58,6 +60,8 @@ export interface Services {
   readonly search: Service<Search>;
   readonly filecoin: Service<Filecoin>;
   readonly whatIf: Service<WhatIf>;
+  readonly locks: Service<Locks>;
+  readonly memberRelay: MemberRelay;
   readonly monitoring: Service<RunningMonitoring>;
   /** Gossips this node's member record periodically. */
   readonly announcer: Part & { now(): void };
@@ -135,6 +139,11 @@ export function createServices(context: Context): Services {
       (filecoin) => filecoin.stop(),
     ),
     whatIf: createService(() => whatIfOf(context, services)),
+    locks: createService(
+      () => locksOf(context, services),
+      (locks) => locks.stop(),
+    ),
+    memberRelay: memberRelayOf(context, () => services),
     monitoring: createService(
       () => monitoringOf(context, services),
       (monitoring) => monitoring.stop(),
@@ -374,6 +383,29 @@ function whatIfOf({ config }: Context, services: Services): WhatIf {
     members: replication.taggedMembers,
     rebalances: () => config.replication.rebalance,
     isPaused: () => maintenanceState.pause() !== null,
+  });
+}
+
+function locksOf(context: Context, services: Services): Locks {
+  const { clusterWallMs, reachedWallMs } = started(services.view);
+  return startLocks({
+    ...commonOf(context),
+    node: started(services.node),
+    features: started(services.features),
+    clusterWallMs,
+    reachedWallMs,
+  });
+}
+
+function memberRelayOf({ events }: Context, services: () => Services): MemberRelay {
+  const node = (): Node => services().joined(services().node);
+  return createMemberRelay({
+    events,
+    node,
+    status: async () => services().joined(services().view).status(),
+    pins: async (cids) => (await node().stores.catalog.query('pins.getMany', { cids })).value.pins,
+    audit: { list: (after, limit) => services().access.audit.list(after, limit) },
+    history: async (query) => services().joined(services().monitoring).history(query),
   });
 }
 

@@ -74,7 +74,7 @@ import {
   placementsSurvey,
   placementsUnsettled,
 } from './query-placements.ts';
-import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
+import { ballotsGet, ballotsWinners, idempotencyHas, stats } from './query-records.ts';
 import { namesStranded } from './query-stranded.ts';
 import { treeSearched } from './tree.ts';
 import { uploadsEnded, uploadsPartBytes } from './upload-rows.ts';
@@ -153,6 +153,7 @@ const table = {
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,
   'ballots.get': ballotsGet,
+  'ballots.winners': ballotsWinners,
   operations: operationRecords,
   'tokens.list': tokensList,
   'tokens.refusal': tokensRefusal,

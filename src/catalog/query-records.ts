@@ -21,6 +21,16 @@ export const ballotsGet = defineQuery(z.object({ term: z.int().min(0) }), (db, {
   return row === undefined ? null : decodeCbor(row.ballot as Uint8Array);
 });
 
+/** The winners of the last terms, newest first, each with the time of its ballot's entry. */
+export const ballotsWinners = defineQuery(z.object({ limit: z.int().min(1) }), (db, { limit }) =>
+  statement(db, 'SELECT * FROM ballots ORDER BY term DESC LIMIT ?')
+    .all(limit)
+    .map((row) => {
+      const { candidate } = decodeCbor(row.ballot as Uint8Array) as { candidate?: unknown };
+      return { term: Number(row.term), peer: String(candidate), atMs: Number(row.at_ms) };
+    }),
+);
+
 export const stats = defineQuery(z.object({}), (db): CatalogStats => {
   const meta = new Map(
     statement(db, 'SELECT key, value FROM meta ORDER BY key')

@@ -5,6 +5,7 @@
  * caller: only a master may change anything, and a leecher may not even read. The caller's token is
  * never sent, because the other node could use it.
  */
+
 import type { z } from 'zod';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -12,6 +13,7 @@ import type { Daemons } from '../daemons/local-daemons.ts';
 import { carryOut, type DaemonAnswer } from '../daemons/requests.ts';
 import type { AuditLog } from '../node/access/api.ts';
 import type { Node } from '../node/node.ts';
+import { unknownMember } from '../node/replica/unknown-member.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../wire/answers/daemons.ts';
 import { covers } from '../wire/api-token.ts';
 import { encode } from '../wire/cbor.ts';
@@ -53,7 +55,7 @@ export interface RelayNode {
   readonly self: PeerId;
   readonly mesh: Pick<Node['mesh'], 'request'>;
   readonly peers: Pick<Node['peers'], 'serve'>;
-  readonly directory: Pick<Node['directory'], 'byName' | 'infoOf'>;
+  readonly directory: Pick<Node['directory'], 'byName' | 'infoOf' | 'configuration'>;
   readonly trust: Pick<Node['trust'], 'judge'>;
 }
 
@@ -147,8 +149,7 @@ export function startDaemonRelay(
   return async (member, request) => {
     if (member === undefined) return carryOutHere(request);
     const peer = directory.byName(member)?.peerId;
-    if (peer === undefined)
-      throw new AgentError('not-found', `no member is named ${member}; 'members' lists them`);
+    if (peer === undefined) throw unknownMember(member, directory.configuration().members);
     if (peer === self) return carryOutHere(request);
     const version = request.type === 'renew' ? directory.infoOf(peer).version : null;
     if (version !== null && !supports(version, 'chain-renewal'))

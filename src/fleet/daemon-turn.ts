@@ -7,7 +7,7 @@ import type { DaemonRequest } from '../wire/daemon-message.ts';
 import type { Restarts } from './restarts.ts';
 
 const pollMs: Ms = 200;
-const reason = 'an operator asked for it';
+const reason = 'an operator asked for its restart';
 
 export async function actInTurn(
   daemons: Pick<Daemons, 'one'>,

@@ -9,6 +9,7 @@ import type { ContentReads } from '../content/api.ts';
 import type { AskDaemons } from '../fleet/daemon-relay.ts';
 import type { DaemonServices } from '../fleet/daemon-services.ts';
 import type { MeshReport } from '../health/api.ts';
+import type { Locks } from '../locks/locks.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
 import type { NameOperations } from '../names/feature.ts';
@@ -25,6 +26,7 @@ import type { PublishOperations } from '../publish/feature.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { S3Operations } from '../s3/feature.ts';
 import type { SearchApi } from '../search/api.ts';
+import type { AskMember } from '../status/member-relay.ts';
 import type { Readiness } from '../status/mode.ts';
 import type { MemberDetail, StatusPage } from '../status/status-document.ts';
 import type { Resources } from '../wire/health-record.ts';
@@ -59,6 +61,10 @@ export interface Agent extends CatalogReader, Pick<PinDeps, 'clusterWallMs' | 'r
   readonly operations: Operations;
   /** Throws `unavailable` before the agent has joined. */
   identity(): IdentityApi;
+  /** The status, events, history and audit log of any member. */
+  readonly askMember: AskMember;
+  /** Throws `unavailable` before the agent has joined. */
+  locks(): Locks;
   /** Empty until the event store is open. */
   events(after: number, limit: number): AgentEvent[];
   /** Includes events that are only on disk. Synchronous if none of those is needed. */

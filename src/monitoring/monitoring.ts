@@ -111,6 +111,7 @@ function sampleOf(deps: MonitoringDeps, own: HealthGossip, firing: number): Samp
     pins: summary?.pins,
     under_replicated: summary?.underReplicated,
     term: replica.status().term,
+    leader_term: deps.leaderless() === null ? replica.status().term : undefined,
     members_failed: members.filter((one) => deps.health.of(one.peerId).state === 'failed').length,
     alerts_firing: firing,
   });

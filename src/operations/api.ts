@@ -46,6 +46,8 @@ export interface TurnQuestion {
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
   readonly updates: Updates;
+  /** Who won the last elections, newest first. */
+  terms(limit: number): Promise<Answer<'TermList'>['terms']>;
   switchover(how: { to: string | null; dryRun: boolean }): Promise<SwitchoverAnswer>;
   /** null: this node. */
   drain(name: string | null, by: By): Promise<DrainState>;

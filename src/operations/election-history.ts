@@ -10,7 +10,9 @@ import { AgentError } from '../base/error.ts';
 import type { Ballot } from '../consensus/api.ts';
 import { reportOf, whyNotIn } from '../consensus/explain-election.ts';
 import type { Node } from '../node/node.ts';
+import { unknownMember } from '../node/replica/unknown-member.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
+import { timeText } from '../system/time-text.ts';
 import { ballotSchema, type StoredBallot } from '../wire/ballot-record.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import {
@@ -44,7 +46,7 @@ export function ballotsIn(events: readonly AgentEvent[], term: number): StoredBa
 
 export function createElectionAccounts(
   deps: ElectionAccountsDeps,
-): Pick<Operations, 'whyLeader' | 'whyNot' | 'whyElection'> {
+): Pick<Operations, 'whyLeader' | 'whyNot' | 'whyElection' | 'terms'> {
   const { directory, replica, stores, peers, mesh, self } = deps.node;
 
   async function winnerOf(term: number): Promise<Ballot | null> {
@@ -93,6 +95,14 @@ export function createElectionAccounts(
   }
 
   return {
+    terms: async (limit) => {
+      const { value } = await stores.catalog.query('ballots.winners', { limit });
+      const { departed = [] } = directory.configuration();
+      return value.map(({ term, peer, atMs }) => {
+        const gone = departed.find(({ peerId }) => peerId === peer);
+        return { term, leader: gone?.name ?? directory.nameOf(peer), since: timeText(atMs) };
+      });
+    },
     whyLeader: async () => {
       const { leader, term } = leaderNow();
       const ballot = await winnerOf(term);
@@ -100,7 +110,7 @@ export function createElectionAccounts(
     },
     whyNot: async (name) => {
       const member = directory.byName(name);
-      if (member === null) throw new AgentError('not-found', `no member is called ${name}`);
+      if (member === null) throw unknownMember(name, directory.configuration().members);
       const { leader, term } = leaderNow();
       const ballot = await awaitedWinnerOf(term);
       if (ballot === null)

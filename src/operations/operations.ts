@@ -11,6 +11,7 @@ import type { Pause } from '../catalog/query-operations.ts';
 import { whyGone } from '../consensus/departures.ts';
 import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import { unknownMember } from '../node/replica/unknown-member.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
 import type { Facts, Part } from '../prediction/facts.ts';
@@ -147,11 +148,11 @@ export function createOperations(
     if (name === null) return { name: node.certificate().name, peer: self };
     const member = directory.byName(name);
     if (member !== null) return { name, peer: member.peerId };
-    const { departed = [] } = directory.configuration();
+    const { members, departed = [] } = directory.configuration();
     const gone = departed.findLast((one) => one.name === name);
-    const how = gone?.how === 'left' ? 'has left' : 'was forgotten';
-    const text = gone ? `${name} ${how} and is no longer a member` : `no member is called ${name}`;
-    throw new AgentError('not-found', text);
+    if (gone === undefined) throw unknownMember(name, members);
+    const how = gone.how === 'left' ? 'has left' : 'was forgotten';
+    throw new AgentError('not-found', `${name} ${how} and is no longer a member`);
   }
 
   async function drainState(name: string | null): Promise<DrainState> {

@@ -7,6 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
+import { unknownMember } from '../node/replica/unknown-member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type Electable, electableSchema } from '../wire/operation-message.ts';
 import { obstacleText } from '../wording/election-text.ts';
@@ -19,7 +20,10 @@ const verifyEveryMs: Ms = 5;
 /** A target that lags further would block writes for longer than a transfer may take. */
 const behindMax = 1024;
 
-export type Outcome = Pick<SwitchoverAnswer, 'moved' | 'from' | 'to' | 'refused' | 'candidates'>;
+export type Outcome = Pick<
+  SwitchoverAnswer,
+  'moved' | 'from' | 'to' | 'refused' | 'candidates' | 'takesBack'
+>;
 
 export interface Switchover {
   run(how: { to: string | null; dryRun: boolean }): Promise<Outcome>;
@@ -92,11 +96,23 @@ export function createSwitchover(
     if (to === null)
       return all.some((one) => one.electable) ? null : `nobody else can lead now (${summary})`;
     const member = directory.byName(to);
-    if (member === null) throw new AgentError('not-found', `no member is called ${to}`);
+    if (member === null) throw unknownMember(to, directory.configuration().members);
     if (member.peerId === leader) return `${to} leads already`;
     if (!member.leads) return `${to} can't become leader: a ${member.role} never leads`;
     const found = all.find((one) => one.name === to);
     return found?.electable ? null : `${to} can't become leader: ${found?.detail}`;
+  }
+
+  /** The fit member of the highest rank, if that is above the rank of the new leader. */
+  async function outranking(name: string, before: PeerId, all: readonly Candidate[]) {
+    const former = directory.certificateOf(before);
+    const isFit = (await askElectable(before).catch(() => null))?.reason === null;
+    const rivals = [
+      ...all.filter(({ electable }) => electable),
+      ...(former && isFit ? [former] : []),
+    ];
+    const [best] = rivals.sort((a, b) => b.rank - a.rank);
+    return best && best.rank > (directory.byName(name)?.rank ?? 0) ? { takesBack: best.name } : {};
   }
 
   /** Replaces the peer ids in a message of the consensus core with member names. */
@@ -115,7 +131,8 @@ export function createSwitchover(
       const target = all.find((one) => one.electable && (to === null || one.name === to)) ?? null;
       if (refused !== null || dryRun) {
         const would = refused === null ? (target?.name ?? null) : null;
-        return { moved: false, from, to: would, refused, candidates: all };
+        const back = would === null ? {} : await outranking(would, before, all);
+        return { moved: false, from, to: would, refused, candidates: all, ...back };
       }
       const peer = to === null ? null : (target?.peerId ?? null);
       try {
@@ -128,7 +145,8 @@ export function createSwitchover(
       const now = await verified(before, peer);
       const leads = now === null ? null : directory.nameOf(now);
       const lost = now === null ? 'the new leader did not confirm that it leads' : null;
-      return { moved: now !== null, from, to: leads, refused: lost, candidates: all };
+      const back = leads === null ? {} : await outranking(leads, before, all);
+      return { moved: now !== null, from, to: leads, refused: lost, candidates: all, ...back };
     },
   };
 }

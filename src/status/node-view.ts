@@ -10,6 +10,7 @@ import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { FederationPage } from '../fleet/daemon-services.ts';
 import type { HealthWatch } from '../health/api.ts';
+import { type Lock, readLocks, shownLock } from '../locks/rows.ts';
 import type { Alert, BackupRecords } from '../monitoring/api.ts';
 import type { Exposure } from '../monitoring/rules/fleet-incidents.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
@@ -191,6 +192,15 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     return counts;
   }
 
+  let locks: { readonly index: LogIndex; readonly shown: Lock[] } | null = null;
+
+  async function currentLocks(): Promise<Lock[]> {
+    const index = stores.catalog.appliedIndex();
+    if (locks?.index !== index)
+      locks = { index, shown: (await readLocks(stores.catalog)).map(shownLock) };
+    return locks.shown;
+  }
+
   function mode(): Mode {
     const input = voting();
     const { configuration, leader, cannotLeadReason, state } = input.consensus;
@@ -224,7 +234,13 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   function leader(): LeaderAnswer {
     const { leader, since, reason } = leadership.view();
     const acting = replica.mayAct() !== null;
-    const row = leaderRow(directory, leader, deps.statusUrl());
+    const row = leaderRow(directory, leader, {
+      statusUrl: deps.statusUrl(),
+      // Loops call this function often, and the addresses are rarely needed.
+      get addresses() {
+        return node.mesh.addresses();
+      },
+    });
     const leads = leader === node.self;
     const why = leads ? 'this node leads but may not act yet' : 'another node leads';
     return {
@@ -302,7 +318,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     const own = { backupTargets, removal: node.removal(), exposure: deps.exposure() };
     const incidents = incidentsOf({ ...(await situationOf(known, page)), ...own });
     const backup = deps.backups()?.status();
-    return { incidents, ...page, ...(backup && { backup }) };
+    return { incidents, ...page, locks: await currentLocks(), ...(backup && { backup }) };
   }
 
   const { metrics, health, replication } = deps;

@@ -29,6 +29,7 @@ import {
   toleranceOf,
   type VotingInput,
 } from './facts.ts';
+import { type Located, urlSeenFrom } from './member-url.ts';
 import type { Mode } from './mode.ts';
 import type { MemberRow, StatusPage } from './status-document.ts';
 
@@ -59,19 +60,20 @@ export interface StatusInput extends VotingInput {
 
 /** One row of `members`. */
 export function memberRow(input: StatusInput, member: Certificate): MemberRow {
-  const { peerId, name, role, zone } = member;
+  const { peerId, name, role, rank, zone } = member;
   const self = peerId === input.directory.self;
   const info = input.directory.infoOf(peerId);
   const { state, lastSeenMs, health, score, record, flapsForMs } = input.healthOf(peerId);
-  const { daemons, chain } = currentHealthRecordOf(input, peerId) ?? {};
+  const { daemons, chain, resources } = currentHealthRecordOf(input, peerId) ?? {};
   const used = daemons?.filter(({ mode }) => mode !== 'off');
   return {
     name,
     peerId,
     role,
+    rank,
     zone,
     addresses: self ? input.addresses : info.addresses,
-    statusUrl: self ? input.statusUrl : info.statusUrl,
+    statusUrl: self ? input.statusUrl : urlSeenFrom(input, info),
     version: self ? version : info.version,
     release: self ? ownRelease : info.release,
     capabilities: (self ? input.holdsContent : info.content !== null) ? ['content'] : [],
@@ -86,6 +88,13 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     incarnation: self ? input.incarnation : info.incarnation,
     lastSeenMs: lastSeenMs === null ? null : Math.round(lastSeenMs),
     ...(record?.setup && { engine: record.setup.engine }),
+    ...(resources && {
+      usage: {
+        cpuPercent: resources.cpuPercent,
+        memoryPercent: resources.memoryPercent,
+        diskPercent: resources.diskPercent,
+      },
+    }),
     daemonStates: used ? Object.fromEntries(used.map((one) => [one.type, one.state])) : null,
     ...(chain && {
       chain: {
@@ -98,13 +107,14 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   };
 }
 
-export function leaderRow(directory: Directory, leader: PeerId | null, ownUrl: string | null) {
+export function leaderRow(directory: Directory, leader: PeerId | null, own: Located) {
   if (leader === null) return null;
   const certificate = directory.certificateOf(leader);
   if (certificate === null) return null;
   const self = leader === directory.self;
-  const statusUrl = self ? ownUrl : directory.infoOf(leader).statusUrl;
-  return { name: certificate.name, peerId: leader, role: certificate.role, statusUrl };
+  const statusUrl = self ? own.statusUrl : urlSeenFrom(own, directory.infoOf(leader));
+  const { name, role, rank } = certificate;
+  return { name, peerId: leader, role, rank, statusUrl };
 }
 
 function electionPart(input: StatusInput): Answer<'Election'> {
@@ -127,7 +137,7 @@ function electionPart(input: StatusInput): Answer<'Election'> {
     acting: consensus.acting,
     inProgress: consensus.inProgress,
     degraded: consensus.degraded,
-    leader: leaderRow(directory, consensus.leader, input.statusUrl),
+    leader: leaderRow(directory, consensus.leader, input),
     term: consensus.term,
     leaseMsRemaining: Math.round(consensus.leaseMsRemaining),
     voters: [...voting].map(row),
@@ -218,6 +228,7 @@ export function statusPage(input: StatusInput): Mode & Omit<StatusPage, 'inciden
     name: certificate.name,
     peerId: certificate.peerId,
     role: certificate.role,
+    rank: certificate.rank,
     zone: certificate.zone,
     version,
     startedAt: timeText(input.startedAtMs),

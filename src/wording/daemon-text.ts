@@ -64,14 +64,14 @@ export type DaemonCause = CodeOf<typeof daemonCauseText>;
 
 export const daemonStartText = phrasesOf({
   wanted: 'it is set to run',
-  asked: 'an operator asked for it',
+  asked: 'an operator started it',
   planned: 'the agent had planned its restart',
   heal: 'it had failed',
   probe: 'this is another try after repeated failures',
 });
 
 export const daemonStopText = phrasesOf({
-  asked: 'an operator asked for it',
+  asked: 'an operator stopped it',
   restart: 'it is being restarted',
   unresponsive: 'it had stopped answering',
   'not-ready': 'it did not become ready in time',

@@ -116,7 +116,12 @@ const { members } = await statusWhere(
     kuboState(page) === 'running',
 );
 assert.deepEqual(new Set(members.map(({ statusUrl }) => statusUrl)), new Set([url]));
-assert.match(await run('m1', 'members'), /\nw1 .* only on w1 itself\n/);
+assert.match(await run('m1', 'members'), /\nw1 .* \/status\?node=w1\n/);
+for (const name of ['m1', 'w1']) {
+  const { node, members } = JSON.parse(await run('m1', `status --json --node ${name}`));
+  const withUrl = members.filter(({ statusUrl }: { statusUrl: unknown }) => statusUrl !== null);
+  assert.deepEqual([node.name, withUrl.length, withUrl[0].name], [name, 1, 'm1']);
+}
 
 await run('m1', `add ${config} --min 4 --max 4 --wait --no-index`);
 const usage = await until(
@@ -139,7 +144,7 @@ assert.match(await run('w2', `${stop} --token ${admin}`, 6), /only a master .* w
 assert.match(await run('m1', `${stop} --token ${writer}`, 6), /this needs admin/);
 assert.match(await run('w1', 'daemon ls'), /ipfs +managed +running/);
 assert.match(await run('m1', 'daemon ls --node old', 10), /old runs a release before 0\.3/);
-assert.match(await run('m1', 'daemon ls --node w9', 3), /no member is named w9/);
+assert.match(await run('m1', 'daemon ls --node w9', 3), /no member is called w9/);
 
 assert.match(await run('m1', `${stop} --token ${admin}`), /state +stopped/);
 assert.match(await run('w1', 'audit'), /\(ann\) +m1 +done +Stop kubo\n/);

@@ -879,9 +879,12 @@ export interface Operations {
     input: Record<string, never>;
     answer: Leadership;
   };
-  /** The status of this node: cluster, election, members, log, replication */
+  /** The status of a node: cluster, election, members, log, replication */
   getStatus: {
-    input: Record<string, never>;
+    input: {
+      /** The member to ask; by default this one */
+      node?: string;
+    };
     answer: Status;
   };
   /** Prometheus metrics of the agent and of this port */
@@ -1695,13 +1698,17 @@ export interface Operations {
     };
     answer: IndexingQueued;
   };
-  /** Makes a one-time token for `bellwether join`; only a master can */
+  /** Makes a token for `bellwether join`; only a master can */
   createJoinToken: {
     input: {
       body: {
         role: 'master' | 'worker' | 'leecher' | 'witness';
         name?: string;
         zone?: string;
+        /** Within the role; the highest leads */
+        rank?: number;
+        /** For workers and leechers */
+        uses?: number;
         ttlSeconds?: number;
       };
     };
@@ -1712,6 +1719,13 @@ export interface Operations {
     input: Record<string, never>;
     answer: JoinTokenList;
   };
+  /** Lets a join token admit no more machines; only a master can */
+  revokeJoinToken: {
+    input: {
+      id: string;
+    };
+    answer: JoinToken;
+  };
   /** Certifies a member in another role, in place; only a master can */
   setMemberRole: {
     input: {
@@ -1719,6 +1733,8 @@ export interface Operations {
       body: {
         role: 'master' | 'worker' | 'leecher' | 'witness';
         zone?: string;
+        /** Within the role; the highest leads */
+        rank?: number;
       };
     };
     answer: RoleChange;
@@ -1789,11 +1805,13 @@ export interface Operations {
     };
     answer: ListApiTokensTokens;
   };
-  /** The changes that were requested from this node, each with its token */
+  /** The changes that were requested from a node, each with its token */
   listAuditEntries: {
     input: {
       after?: number;
       limit?: number;
+      /** The member to ask; by default this one */
+      node?: string;
     };
     answer: {
       entries: {
@@ -1870,12 +1888,14 @@ export interface Operations {
     };
     answer: AuthorityRetirement;
   };
-  /** Events of this node; with `Accept: text/event-stream` it follows them */
+  /** Events of a node; with `Accept: text/event-stream` it follows them */
   listEvents: {
     input: {
       after?: number;
       limit?: number;
       last?: number;
+      /** The member to ask; by default this one */
+      node?: string;
     };
     answer: EventPage;
   };
@@ -1892,6 +1912,7 @@ export interface Operations {
         | 'pins'
         | 'under_replicated'
         | 'term'
+        | 'leader_term'
         | 'members_failed'
         | 'alerts_firing'
         | 'daemon_restarts'
@@ -1908,6 +1929,7 @@ export interface Operations {
       from?: number;
       to?: number;
       step?: number;
+      /** The member to ask; by default this one */
       node?: string;
     };
     answer: History;
@@ -1916,6 +1938,50 @@ export interface Operations {
   listHistoryMetrics: {
     input: Record<string, never>;
     answer: HistoryMetricList;
+  };
+  /** The locks that are held, as this node knows them */
+  listLocks: {
+    input: Record<string, never>;
+    answer: LockList;
+  };
+  /** One lock, as this node knows it */
+  getLock: {
+    input: {
+      name: string;
+    };
+    answer: Lock;
+  };
+  /** Takes a free lock, for `ttlMs` from when this request was first sent */
+  acquireLock: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      body?: {
+        ttlMs?: number;
+      } | null;
+    };
+    answer: Lock;
+  };
+  /** Gives the lock back once its job has ended; nobody gets it for `holdMs` */
+  releaseLock: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      fence: number;
+      holdMs?: number;
+    };
+    answer: LockRelease;
+  };
+  /** Keeps the lock for its `ttlMs` from when this request was first sent */
+  renewLock: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      body: {
+        fence: number;
+      };
+    };
+    answer: Lock;
   };
   /** Firing, pending and recently resolved alerts, silences, and the last deliveries */
   listAlerts: {
@@ -2083,6 +2149,13 @@ export interface Operations {
       name: string;
     };
     answer: WhyNot;
+  };
+  /** Who won the last elections, and when */
+  listElections: {
+    input: {
+      limit?: number;
+    };
+    answer: TermList;
   };
   /** The ballots of a term, won and lost, recounted */
   explainElection: {
@@ -2702,6 +2775,9 @@ export interface LeaderNode {
   name: string;
   peerId: string;
   role: Role;
+  /** The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999 */
+  rank?: number;
+  /** null if unknown, or if it is loopback on another machine */
   statusUrl: string | null;
 }
 export interface Status {
@@ -2732,6 +2808,8 @@ export interface Status {
     name: string;
     peerId: string;
     role: Role;
+    /** The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999 */
+    rank?: number;
     zone: string;
     version: string;
     startedAt: string;
@@ -2803,6 +2881,7 @@ export interface Status {
     reason: string;
     until: string | null;
   } | null;
+  locks?: Lock[];
   backup?: BackupStatus;
 }
 export interface Incident {
@@ -2840,8 +2919,11 @@ export interface Member {
   name: string;
   peerId: string;
   role: Role;
+  /** The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999 */
+  rank?: number;
   zone: string;
   addresses: string[];
+  /** null if unknown, or if it is loopback on another machine */
   statusUrl: string | null;
   version: string | null;
   /** The commit or checksum of an automatic update */
@@ -2860,6 +2942,12 @@ export interface Member {
   incarnation: number | null;
   /** Absent until it reports, and before release 0.6 */
   engine?: string;
+  /** Of its machine, while its report is current */
+  usage?: {
+    cpuPercent: number | null;
+    memoryPercent: number;
+    diskPercent: number | null;
+  };
   /** The state of each daemon in use, by type; null unless its report is current */
   daemonStates: {
     [k: string]: string;
@@ -3026,6 +3114,17 @@ export interface HealthComponent {
   name: string;
   score: number;
   weight: number;
+}
+export interface Lock {
+  name: string;
+  /** Higher with each grant: the epoch times 10^12, plus the index of the grant */
+  fence: number;
+  /** The member through which it was taken */
+  node: string;
+  since: string;
+  ttlMs: number;
+  /** Set if its job has ended, and it is only kept until then */
+  heldUntil: string | null;
 }
 /** Absent until a backup to a target is made or scheduled */
 export interface BackupStatus {
@@ -3784,6 +3883,10 @@ export interface NewJoinToken {
   role: Role;
   name: string | null;
   expiresAt: string;
+  /** How many machines it admits */
+  uses?: number;
+  /** Within the role; null: the machine chooses */
+  rank?: number | null;
 }
 export interface JoinTokenList {
   tokens: JoinToken[];
@@ -3793,14 +3896,23 @@ export interface JoinToken {
   role: Role;
   name: string | null;
   expiresAt: string;
+  /** How many machines it admits */
+  uses?: number;
+  /** Within the role; null: the machine chooses */
+  rank?: number | null;
   zone: string | null;
-  state: 'open' | 'used' | 'expired';
+  state: 'open' | 'used' | 'expired' | 'revoked';
+  /** The last machine that has used it */
   usedBy: string | null;
+  /** How many machines have */
+  used?: number;
 }
 export interface RoleChange {
   name: string;
   peerId: string;
   role: Role;
+  /** The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999 */
+  rank?: number;
   was: Role;
   zone: string;
   changed: boolean;
@@ -3921,6 +4033,8 @@ export interface History {
   to: number;
   step: number;
   points: [number, number][];
+  /** The member whose record this is; null: this node */
+  source?: string | null;
 }
 export interface HistoryMetricList {
   metrics: {
@@ -3930,6 +4044,17 @@ export interface HistoryMetricList {
     perMember: boolean;
     aggregation: 'mean' | 'max';
   }[];
+}
+export interface LockList {
+  locks: Lock[];
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface LockRelease {
+  /** False if the fence no longer had the lock */
+  released: boolean;
 }
 export interface AlertReport {
   alerts: Alert[];
@@ -4116,6 +4241,8 @@ export interface CollectedGarbage {
   }[];
 }
 export interface Transfer extends Leadership {
+  /** A member of higher rank, which will take the lead from `to` */
+  takesBack?: string;
   moved: boolean;
   from: string;
   to: string | null;
@@ -4153,6 +4280,14 @@ export interface WhyNot {
   term: number;
   winner: string;
   code: string;
+}
+export interface TermList {
+  terms: {
+    term: number;
+    /** Its name */
+    leader: string;
+    since: string;
+  }[];
 }
 export interface TermReport {
   term: number;
@@ -4976,6 +5111,8 @@ export interface Problem {
   }[];
   /** The version that caused a `conflict` */
   currentVersion?: number | null;
+  /** The fence of the holder of a lock that is taken */
+  fence?: number;
   /** How far the node is that found nothing */
   appliedIndex?: number;
   staleMs?: number | null;

@@ -43,6 +43,21 @@ export const after = z.string().max(1024).optional();
 export const confirmMany = z.stringbool().default(false);
 export const expectedVersion = wholeNumber(0).optional();
 
+export const askedNode = z
+  .string()
+  .min(1)
+  .max(63)
+  .optional()
+  .describe('The member to ask; by default this one');
+
+/** What a route with `node` may answer besides. */
+export const relayRefusals = {
+  403: { description: "This node's role does not allow that on another `node`" },
+  404: { description: 'No such `node`' },
+  501: { description: '`node` runs a release before 0.7' },
+  503: { description: '`node` does not answer' },
+};
+
 function setFreshnessHeaders(reply: FastifyReply, fresh: Freshness) {
   reply.header('bellwether-applied-index', String(fresh.appliedIndex));
   if (fresh.staleMs !== null)

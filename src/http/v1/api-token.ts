@@ -1,10 +1,18 @@
-/** Routes that manage the cluster's API tokens and read this node's audit log. */
+/** Routes that manage the cluster's API tokens and read a node's audit log. */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { apiTokenId, scopes } from '../../wire/api-token.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { limit, nameField, orDuration, timeoutMs, wholeNumber } from '../server/fields.ts';
+import {
+  askedNode,
+  limit,
+  nameField,
+  orDuration,
+  relayRefusals,
+  timeoutMs,
+  wholeNumber,
+} from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const ttlSecondsMax = 10 * 366 * 86_400;
@@ -36,8 +44,8 @@ const auditEntry = z.object({
   via: z.string().optional().describe('The member that has relayed the request'),
 });
 
-export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
-  const { tokens, audit } = agent.access;
+export function createApiTokenRoutes(agent: Pick<Agent, 'access' | 'askMember'>): Route[] {
+  const { tokens } = agent.access;
   return [
     route({
       operationId: 'createApiToken',
@@ -125,19 +133,17 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
       operationId: 'listAuditEntries',
       method: 'GET',
       url: '/v1/audit',
-      summary: 'The changes that were requested from this node, each with its token',
+      summary: 'The changes that were requested from a node, each with its token',
       access: 'local-write',
-      query: z.strictObject({ after: wholeNumber(0).default(0), limit }),
+      query: z.strictObject({ after: wholeNumber(0).default(0), limit, node: askedNode }),
       answers: {
         200: {
           description: 'Entries after `after`, oldest first; `next` goes into `after`',
           schema: z.object({ entries: z.array(auditEntry), next: z.int() }),
         },
+        ...relayRefusals,
       },
-      handle: async ({ query }) => {
-        const entries = await audit.list(query.after, query.limit);
-        return { entries, next: entries.at(-1)?.seq ?? query.after };
-      },
+      handle: ({ query: { node, ...range } }) => agent.askMember(node, { type: 'audit', ...range }),
     }),
   ];
 }

@@ -16,7 +16,7 @@ import {
 import { daemonTypes } from '../../wire/enums.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { limit, orDuration, wholeNumber } from '../server/fields.ts';
+import { askedNode, limit, orDuration, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 /** As in /api/: `ipfs_cluster` is the service. */
@@ -25,9 +25,7 @@ const params = z.object({ type: z.enum(typeNames) });
 const typeOf = ({ type }: z.infer<typeof params>): string =>
   type === 'ipfs_cluster' ? 'ipfs_cluster_service' : type;
 
-const onNode = z.strictObject({
-  node: z.string().min(1).max(63).optional().describe('The member to ask; by default this one'),
-});
+const onNode = z.strictObject({ node: askedNode });
 
 const actTimeoutMs = z.int().min(1).max(actMsMax);
 const actBody = z

@@ -1,22 +1,23 @@
 /**
- * This node's events, as a list or as server-sent events. A client that does not read is
+ * A node's events, as a list or as server-sent events. A client that does not read is
  * disconnected at a fixed backlog, and resumes with `Last-Event-ID`.
  */
 
+import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AgentEvent } from '../../node/telemetry/event-log.ts';
-import { within } from '../../system/deadline.ts';
+import { pause } from '../../system/deadline.ts';
 import type { Agent } from '../agent.ts';
-import { limit, wholeNumber } from '../server/fields.ts';
-import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { askedNode, limit, relayRefusals, wholeNumber } from '../server/fields.ts';
+import { type Exchange, type Route, route } from '../server/route.ts';
 
 const followersMax = 64;
 const backlogBytesMax = 256 * 1024;
 const pageEventsMax = 100;
 const keepAliveMs = 15_000;
+const relayPollMs = 500;
 
 const frame = ({ seq, at, type, data }: AgentEvent): string =>
   `id: ${seq}\nevent: ${type.replace(/[\r\n]/g, ' ')}\n` +
@@ -37,33 +38,7 @@ const restartOf = (after: number): AgentEvent => ({
   data: { after },
 });
 
-type Deps = Pick<Agent, 'events' | 'eventsSince' | 'nextEvent' | 'onEvent' | 'query' | 'status'>;
-
-/** Events explain a hung catalog or a failed join, so they do not wait long for names. */
-const lookupMsMax: Ms = 500;
-
-interface EventNames {
-  readonly node?: string;
-  readonly names: Record<string, string>;
-}
-
-/** Looks up the names of the members and pins that events mention by peer id or CID. */
-async function lookUp(agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> {
-  const { node, members, departed } = await agent.status();
-  const mentioned = new Set(JSON.stringify(events).match(/\w{40,}/g));
-  const peers = [...departed, ...members].filter(({ peerId }) => mentioned.has(peerId));
-  const cids = [...new Set(events.flatMap(({ data }) => ('cid' in data ? (data.cid ?? []) : [])))];
-  const how = { consistency: 'local', timeoutMs: lookupMsMax } as const;
-  const pins = cids.length > 0 ? (await agent.query('pins.getMany', { cids }, how)).value.pins : [];
-  const names = Object.fromEntries([
-    ...peers.map(({ peerId, name }) => [peerId, name]),
-    ...pins.flatMap((pin) => (pin?.name ? [[pin.cid, pin.name]] : [])),
-  ]);
-  return { node: node.name, names };
-}
-
-const namesIn = (agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> =>
-  within(lookupMsMax, 'names', lookUp(agent, events)).catch(() => ({ names: {} }));
+type Deps = Pick<Agent, 'askMember' | 'eventsSince' | 'nextEvent' | 'onEvent'>;
 
 export function createEventRoutes(agent: Deps): Route[] {
   let followers = 0;
@@ -74,13 +49,8 @@ export function createEventRoutes(agent: Deps): Route[] {
     return next !== null && seq >= next;
   }
 
-  /** The number after which the newest `count` events come. Numbers jump at a crash. */
-  function beforeLast(count: number): number {
-    const recent = agent.events(0, Number.POSITIVE_INFINITY);
-    return recent.at(-count - 1)?.seq ?? (recent[0]?.seq ?? 1) - 1;
-  }
-
-  function follow(from: number | null, { request, reply }: Exchange) {
+  /** `feed` writes the events into the stream. */
+  function follow({ request, reply }: Exchange, feed: (stream: PassThrough) => void) {
     reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store');
     // nginx would keep the events until it has a buffer full of them.
     reply.header('x-accel-buffering', 'no');
@@ -90,6 +60,41 @@ export function createEventRoutes(agent: Deps): Route[] {
       throw new AgentError('overloaded', `${followersMax} callers follow the events already`);
     followers += 1;
     const stream = new PassThrough({ highWaterMark: backlogBytesMax });
+    feed(stream);
+    const beat = (): boolean => stream.writable && stream.write(': still here\n\n');
+    const keepAlive = setInterval(beat, keepAliveMs);
+    keepAlive.unref();
+    // A half-closed client of an endless stream is treated as gone.
+    request.raw.socket.once('end', () => stream.destroy());
+    stream.on('close', () => {
+      clearInterval(keepAlive);
+      followers -= 1;
+    });
+    return reply.send(stream);
+  }
+
+  /** Polls the member. If it stops answering, the stream ends, and the client resumes. */
+  async function followMember(node: string, from: number | null, exchange: Exchange) {
+    const ask = (after: number, last: number | null = null) =>
+      agent.askMember(node, { type: 'events', after, last, limit: pageEventsMax });
+    const first = await (from === null ? ask(0, 0) : ask(from));
+    async function poll(stream: PassThrough, signal: AbortSignal): Promise<void> {
+      stream.write(from === null ? `: follows\nid: ${first.next}\n\n` : ': follows\n\n');
+      for (let page = first, after = from ?? 0; !signal.aborted; page = await ask(after)) {
+        const events = page.restarted ? [restartOf(after), ...page.events] : page.events;
+        if (!stream.write(events.map(frame).join(''))) await once(stream, 'drain', { signal });
+        after = page.next;
+        if (page.events.length < pageEventsMax) await pause(relayPollMs, signal);
+      }
+    }
+    return follow(exchange, (stream) => {
+      const closed = new AbortController();
+      stream.on('close', () => closed.abort());
+      poll(stream, closed.signal).catch(() => stream.end());
+    });
+  }
+
+  function feedOwnEvents(from: number | null, stream: PassThrough): void {
     let sent = from ?? 0;
     let isLive = from === null;
     /** During start-up, events since `from` can be sent only once the history is open. */
@@ -132,18 +137,8 @@ export function createEventRoutes(agent: Deps): Route[] {
     // A client that disconnects before the first event must know where to resume.
     const next = from === null ? agent.nextEvent() : null;
     stream.write(next === null ? ': follows\n\n' : `: follows\nid: ${next - 1}\n\n`);
-    const stop = agent.onEvent(send);
+    stream.on('close', agent.onEvent(send));
     if (!isLive) goOn();
-    const keepAlive = setInterval(() => stream.write(': still here\n\n'), keepAliveMs);
-    keepAlive.unref();
-    // A half-closed client of an endless stream is treated as gone.
-    request.raw.socket.once('end', () => stream.destroy());
-    stream.on('close', () => {
-      clearInterval(keepAlive);
-      stop();
-      followers -= 1;
-    });
-    return reply.send(stream);
   }
 
   return [
@@ -151,13 +146,14 @@ export function createEventRoutes(agent: Deps): Route[] {
       operationId: 'listEvents',
       method: 'GET',
       url: '/v1/events',
-      summary: 'Events of this node; with `Accept: text/event-stream` it follows them',
+      summary: 'Events of a node; with `Accept: text/event-stream` it follows them',
       access: 'read',
       query: z.strictObject({
         after: wholeNumber(0).optional(),
         limit,
         /** Begins no earlier than this many events before the newest. */
         last: wholeNumber(0, 1000).optional(),
+        node: askedNode,
       }),
       headers: { 'Last-Event-ID': 'Where a broken stream goes on' },
       answers: {
@@ -168,17 +164,14 @@ export function createEventRoutes(agent: Deps): Route[] {
           schema: 'EventPage',
           types: ['application/json', 'text/event-stream'],
         },
+        ...relayRefusals,
       },
-      handle: async ({ query }, exchange) => {
-        if (exchange.request.headers.accept?.includes('text/event-stream') === true)
-          return follow(startOf(exchange, query.after), exchange);
-        const restarted = isForeign(query.after ?? 0);
-        const earliest = query.last === undefined ? 0 : beforeLast(query.last);
-        const after = Math.max(restarted ? 0 : (query.after ?? 0), earliest);
-        const events = await agent.eventsSince(after, query.limit);
-        const next = events.at(-1)?.seq ?? after;
-        const named = await namesIn(agent, events);
-        return { events, next, restarted, ...named } satisfies Sent<'EventPage'>;
+      handle: ({ query: { node, after, last = null, limit } }, exchange) => {
+        if (exchange.request.headers.accept?.includes('text/event-stream') !== true)
+          return agent.askMember(node, { type: 'events', after: after ?? 0, last, limit });
+        const from = startOf(exchange, after);
+        if (node !== undefined) return followMember(node, from, exchange);
+        return follow(exchange, (stream) => feedOwnEvents(from, stream));
       },
     }),
   ];

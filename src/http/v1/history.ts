@@ -1,10 +1,12 @@
-/** Routes that read this node's history of figures. */
+/** Routes that read a node's history of figures. */
+
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { wrongField } from '../../base/problem-error.ts';
+import type { HistoryQuery } from '../../monitoring/api.ts';
 import { historyMetrics, sampleMs } from '../../monitoring/history/metrics.ts';
 import type { Agent } from '../agent.ts';
-import { orDuration, wholeNumber } from '../server/fields.ts';
+import { askedNode, orDuration, relayRefusals, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const rangeDaysMax = 366;
@@ -24,7 +26,7 @@ const historyQuery = z.strictObject({
   from: instant.optional(),
   to: instant.optional(),
   step: orDuration(wholeNumber(1, rangeMsMax)).optional(),
-  node: z.string().min(1).max(63).optional(),
+  node: askedNode,
 });
 
 /** Fills in the range and the step, and refuses those beyond the limits. */
@@ -42,7 +44,29 @@ function rangeOf(asked: z.infer<typeof historyQuery>): { from: Ms; to: Ms; step:
   throw wrongField('query.step', asked.step, takes);
 }
 
-export function createHistoryRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
+type Deps = Pick<Agent, 'askMember' | 'member' | 'monitoring'>;
+
+/**
+ * A member has its own figures best. This node keeps a few of them too, which stand in if that
+ * member is down, gone or can't be asked. `source` is null for this node's own record.
+ */
+async function pointsOf(agent: Deps, query: HistoryQuery) {
+  const { node, ...asked } = query;
+  const local = async () => ({ points: await agent.monitoring().history(query), source: null });
+  const member = node === null ? null : await agent.member(node);
+  if (member === null) return local();
+  const isKeptHere = historyMetrics.some((one) => one.name === query.metric && one.perMember);
+  if (isKeptHere && member.state !== 'alive') return local();
+  try {
+    const { points } = await agent.askMember(member.name, { type: 'history', ...asked });
+    return { points, source: member.name };
+  } catch (thrown) {
+    if (isKeptHere) return local();
+    throw thrown;
+  }
+}
+
+export function createHistoryRoutes(agent: Deps): Route[] {
   return [
     route({
       operationId: 'getHistory',
@@ -56,22 +80,14 @@ export function createHistoryRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
           description: 'Oldest first; a step without samples has no point',
           schema: 'History',
         },
-        404: { description: 'No such node' },
+        ...relayRefusals,
       },
       handle: async ({ query }) => {
         const { metric, node = null } = query;
         const { from, to, step } = rangeOf(query);
         const asked = { metric, node, fromMs: from, toMs: to, stepMs: step };
         const unit = historyMetrics.find(({ name }) => name === metric)?.unit ?? '';
-        return {
-          metric,
-          unit,
-          node,
-          from,
-          to,
-          step,
-          points: await agent.monitoring().history(asked),
-        };
+        return { metric, unit, node, from, to, step, ...(await pointsOf(agent, asked)) };
       },
     }),
     route({

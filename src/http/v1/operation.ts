@@ -2,11 +2,12 @@
  * The maintenance routes: leadership transfer, drain, pause, leave, forget, safe-to-stop and
  * election reports. The agent makes all decisions.
  */
+
 import { z } from 'zod';
 import { ProblemError } from '../../base/problem-error.ts';
 import { stopTurnMsMax } from '../../wire/operation-command.ts';
 import type { Agent } from '../agent.ts';
-import { orDuration, wholeNumber } from '../server/fields.ts';
+import { limit, orDuration, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const name = z.object({ name: z.string().min(1).max(128) });
@@ -67,6 +68,16 @@ function leadershipRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       params: name,
       answers: { 200: { description: 'The code', schema: 'WhyNot' } },
       handle: ({ params }) => agent.operations.whyNot(params.name),
+    }),
+    route({
+      operationId: 'listElections',
+      method: 'GET',
+      url: '/v1/why/elections',
+      summary: 'Who won the last elections, and when',
+      access: 'read',
+      query: z.strictObject({ limit }),
+      answers: { 200: { description: 'The terms, newest first', schema: 'TermList' } },
+      handle: async ({ query }) => ({ terms: await agent.operations.terms(query.limit) }),
     }),
     route({
       operationId: 'explainElection',

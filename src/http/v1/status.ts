@@ -1,13 +1,15 @@
 /**
- * Routes for the status page, members, metrics, loops and tasks. They answer from local state and
- * never ask a peer.
+ * Routes for the status page, members, metrics, loops and tasks. They answer from local state,
+ * unless `node` names another member.
  */
+
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
+import { unknownMember } from '../../node/replica/unknown-member.ts';
 import { type LoopRecord, loopRecords } from '../../system/loop-registry.ts';
 import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
-import { withFreshness } from '../server/fields.ts';
+import { askedNode, relayRefusals, withFreshness } from '../server/fields.ts';
 import type { HttpMetrics } from '../server/http-metrics.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
@@ -18,7 +20,7 @@ const loopRow = ({ lastRun: run, lastError: error, ...rest }: LoopRecord): Sent<
 });
 
 export function createStatusRoutes(
-  agent: Pick<Agent, 'freshness' | 'member' | 'metrics' | 'status' | 'tasks'>,
+  agent: Pick<Agent, 'askMember' | 'freshness' | 'member' | 'metrics' | 'status' | 'tasks'>,
   metrics: HttpMetrics,
 ): Route[] {
   // Every task is an add, so its result is that of an add.
@@ -29,10 +31,12 @@ export function createStatusRoutes(
       method: 'GET',
       url: '/status',
       probe: true,
-      summary: 'The status of this node: cluster, election, members, log, replication',
+      summary: 'The status of a node: cluster, election, members, log, replication',
       access: 'read',
-      answers: { 200: { description: 'The status page', schema: 'Status' } },
-      handle: () => agent.status(),
+      // Load balancers and scrapers add parameters of their own.
+      query: z.object({ node: askedNode }),
+      answers: { 200: { description: 'The status page', schema: 'Status' }, ...relayRefusals },
+      handle: ({ query }) => agent.askMember(query.node, { type: 'status' }),
     }),
     route({
       operationId: 'getMetrics',
@@ -76,11 +80,7 @@ export function createStatusRoutes(
       },
       handle: async ({ params }) => {
         const member = await agent.member(params.name);
-        if (member === null)
-          throw new AgentError(
-            'not-found',
-            `no member is called '${params.name}'; see /v1/members`,
-          );
+        if (member === null) throw unknownMember(params.name, (await agent.status()).members);
         return member;
       },
     }),

@@ -31,6 +31,7 @@ export const historyMetrics: readonly Metric[] = [
   metric('pins', 'pins', 'Pins of the cluster'),
   metric('under_replicated', 'pins', 'Pins below their minimum of copies'),
   metric('term', 'count', 'Election term'),
+  metric('leader_term', 'count', 'Election term, while the node has a working leader'),
   metric('members_failed', 'count', 'Members that have failed'),
   metric('alerts_firing', 'count', 'Alerts that fire'),
   metric('daemon_restarts', 'count', 'Restarts of all daemons since the agent started'),

@@ -1,19 +1,24 @@
 /** Members, the leader, the probes, and the reports of elections. */
 import { z } from 'zod';
 import { roles } from '../member.ts';
-import { flag, freshness, int, number, text, texts, time } from './parts.ts';
+import { flag, freshness, int, number, rank, text, texts, time } from './parts.ts';
 
 export const Role = z.enum(roles);
 export const MemberState = z.enum(['alive', 'suspect', 'failed', 'left']);
 export const Health = z.enum(['healthy', 'degraded', 'unhealthy', 'unknown']);
 
+const statusUrl = text
+  .nullable()
+  .describe('null if unknown, or if it is loopback on another machine');
+
 export const Member = z.object({
   name: text,
   peerId: text,
   role: Role,
+  rank,
   zone: text,
   addresses: texts,
-  statusUrl: text.nullable(),
+  statusUrl,
   version: text.nullable(),
   release: text.nullable().describe('The commit or checksum of an automatic update'),
   capabilities: texts,
@@ -28,6 +33,14 @@ export const Member = z.object({
   notDialledBy: texts,
   incarnation: int.nullable(),
   engine: text.optional().describe('Absent until it reports, and before release 0.6'),
+  usage: z
+    .object({
+      cpuPercent: number.nullable(),
+      memoryPercent: number,
+      diskPercent: number.nullable(),
+    })
+    .optional()
+    .describe('Of its machine, while its report is current'),
   daemonStates: z
     .record(text, text)
     .nullable()
@@ -96,7 +109,8 @@ export const LeaderNode = z.object({
   name: text,
   peerId: text,
   role: Role,
-  statusUrl: text.nullable(),
+  rank,
+  statusUrl,
 });
 export const Leadership = z.object({
   acting: flag.describe('This node leads and acts right now'),
@@ -147,6 +161,10 @@ export const Ballot = z.object({
       cannotLead: text.nullable(),
     }),
   ),
+});
+
+export const TermList = z.object({
+  terms: z.array(z.object({ term: int, leader: text.describe('Its name'), since: time })),
 });
 
 export const WhyNot = z.object({ peer: text, term: int, winner: text, code: text });

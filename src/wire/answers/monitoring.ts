@@ -45,6 +45,7 @@ export const History = z.object({
   to: int,
   step: int,
   points: z.array(z.tuple([int, number])),
+  source: text.nullable().optional().describe('The member whose record this is; null: this node'),
 });
 export const HistoryMetricList = z.object({
   metrics: z.array(

@@ -18,6 +18,9 @@ export const Candidate = z.object({
   detail: text.nullable(),
 });
 export const Transfer = Leadership.extend({
+  takesBack: text
+    .optional()
+    .describe('A member of higher rank, which will take the lead from `to`'),
   moved: flag,
   from: text,
   /** The new leader or, with `dryRun`, the intended one; null if there is none. */

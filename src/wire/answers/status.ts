@@ -14,7 +14,8 @@ import {
   Role,
 } from './cluster.ts';
 import { Daemon } from './daemons.ts';
-import { flag, int, number, text, time } from './parts.ts';
+import { Lock } from './locks.ts';
+import { flag, int, number, rank, text, time } from './parts.ts';
 import { IndexingProgress } from './search.ts';
 
 export const Voter = z.object({
@@ -184,6 +185,7 @@ export const Status = z.object({
     name: text,
     peerId: text,
     role: Role,
+    rank,
     zone: text,
     version: text,
     startedAt: time,
@@ -212,6 +214,7 @@ export const Status = z.object({
   /** null if this node serves no MCP. */
   mcp: z.object({ running: flag, port: int.nullable() }).nullable(),
   paused: z.object({ by: text, reason: text, until: time.nullable() }).nullable(),
+  locks: z.array(Lock).optional(),
   backup: BackupStatus.optional().describe(
     'Absent until a backup to a target is made or scheduled',
   ),

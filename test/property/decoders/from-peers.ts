@@ -1,4 +1,5 @@
 /** Decoders of what other machines send. */
+
 import { DatabaseSync } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
 import { CID } from 'multiformats/cid';
@@ -63,6 +64,7 @@ import {
 } from '../../../src/wire/instance.ts';
 import { decodeJoinToken, tokenPrefix } from '../../../src/wire/join-token.ts';
 import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
+import { decodeMemberAnswer, memberQuestionSchema } from '../../../src/wire/member-question.ts';
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
 import { relayAnswerSchema, relaySchema } from '../../../src/wire/relay-message.ts';
@@ -86,6 +88,7 @@ const schemas = Object.entries<unknown>({
   upkeepRequestSchema,
   leftoversSchema,
   daemonRequestSchema,
+  memberQuestionSchema,
   chainServesSchema,
   chainExportSchema,
   editRequestSchema,
@@ -168,6 +171,7 @@ export const fromPeers: Decoders = {
   decodeContentFrames,
   decodeAnswers,
   decodeDhtAnswer,
+  decodeMemberAnswer: (bytes) => decodeMemberAnswer('events', bytes),
   decodeSnapshotHeader,
   decodeTokenBody,
   readIndexWrites,

@@ -229,6 +229,7 @@ test('no page reads a whole table', () => {
     'uploads.partBytes': [{ name: 'site' }],
     'uploads.ended': [{ beforeMs: 1 }],
     'ballots.get': [{ term: 1 }],
+    'ballots.winners': [{ limit: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],
     'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],

@@ -39,7 +39,10 @@ function createFleet() {
       peers: {
         serve: (_: string, __: string, answer: RequestHandler) => handlers.set(name, answer),
       },
-      directory: { byName: (other: string) => (handlers.has(other) ? certificateOf(other) : null) },
+      directory: {
+        byName: (other: string) => (handlers.has(other) ? certificateOf(other) : null),
+        configuration: () => ({ members: [] }),
+      },
       trust: { judge: (peer: string) => ({ certificate: certificateOf(peer) }) },
     } as unknown as RelayNode;
     const log = { record: (change: Change) => audit.push(change) };
@@ -97,7 +100,7 @@ test('an unknown, an older and a silent member each get their own error', async 
   const { ask } = start('master-1');
   fail('worker-1', new AgentError('not-built', 'this node answers no request daemons'));
   fail('worker-2', new AgentError('timeout', 'no answer within 5000 ms'));
-  await expect(ask('worker-9', status)).rejects.toThrow('no member is named worker-9');
+  await expect(ask('worker-9', status)).rejects.toThrow('no member is called worker-9');
   await expect(ask('worker-1', status)).rejects.toThrow('worker-1 runs a release before 0.3');
   await expect(ask('worker-2', status)).rejects.toMatchObject({ code: 'unavailable' });
   await expect(ask('worker-2', stop)).rejects.toMatchObject({ code: 'outcome-unknown' });

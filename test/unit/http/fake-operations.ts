@@ -54,6 +54,7 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
   });
   const fake: FakeOperations = {
     asked,
+    terms: async () => [],
     updates: {
       status: async () => ({
         version: '0.1.0',

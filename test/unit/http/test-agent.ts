@@ -18,11 +18,13 @@ import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+import { localRead } from '../../../src/pins/api.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
 import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
 import { createTasks, type Tasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
+import { createMemberRelay } from '../../../src/status/member-relay.ts';
 import type { MemberDetail, StatusPage } from '../../../src/status/status-document.ts';
 import type { CatalogQuery } from '../../../src/store/api.ts';
 import { createSystemClock } from '../../../src/system/system-clock.ts';
@@ -35,6 +37,10 @@ import { pinStatus } from '../replication/fake-engine.ts';
 import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
 import { createMemoryContent, peekWith, type Stored, type TestEngine } from './memory-content.ts';
+
+function notJoined(): never {
+  throw new AgentError('unavailable', 'the agent has not joined');
+}
 
 export const token = 'f00d'.repeat(16);
 
@@ -344,8 +350,13 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
         id: '0'.repeat(16),
         role,
         name,
+        rank: null,
+        uses: 1,
         expiresAtMs: 0,
       }),
+      revokeToken: async (id) => {
+        throw new AgentError('not-found', `no join token has the id ${id}`);
+      },
       tokens: async () => [],
       signApiToken: async () => 'signed',
       vault: { seal: async () => 'sealed', open: async () => null },
@@ -389,6 +400,19 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       },
     }),
     events: (after, limit) => events.filter(({ seq }) => seq > after).slice(0, limit),
+    askMember: createMemberRelay({
+      events: {
+        after: (after, limit) => agent.events(after, limit),
+        since: (after, limit) => agent.eventsSince(after, limit),
+        nextSeq: () => agent.nextEvent(),
+      },
+      status: () => agent.status(),
+      pins: async (cids) => (await agent.query('pins.getMany', { cids }, localRead)).value.pins,
+      audit: { list: (after, limit) => agent.access.audit.list(after, limit) },
+      history: (query) => agent.monitoring().history(query),
+      node: notJoined,
+    }).ask,
+    locks: notJoined,
     eventsSince: (after, limit) => agent.events(after, limit),
     nextEvent: () => events.length + 1,
     onEvent(listener) {
