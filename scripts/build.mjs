@@ -175,6 +175,7 @@ const options = {
     [`index-process-${id}`]: 'src/search/local/index-process.ts',
     [`opensearch-process-${id}`]: 'src/search/opensearch/opensearch-process.ts',
     [`snapshot-process-${id}`]: 'src/fleet/filecoin/snapshot-process.ts',
+    [`guard-process-${id}`]: 'src/cli/lock/guard-process.ts',
     [`history-process-${id}`]: 'src/monitoring/history/history-process.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },

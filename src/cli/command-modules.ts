@@ -42,6 +42,7 @@ const connecting: Modules<(program: Command, act: Act) => void> = {
   'api-token audit': async () => (await import('./commands/api-token.ts')).addApiTokenCommands,
   'network-key': async () => (await import('./commands/network-key.ts')).addNetworkKeyCommands,
   authority: async () => (await import('./commands/authority.ts')).addAuthorityCommands,
+  lock: async () => (await import('./lock/command.ts')).addLockCommand,
   mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
 };
 

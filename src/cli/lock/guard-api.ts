@@ -1,0 +1,23 @@
+/** What the command `lock` and its guard process tell each other. */
+import type { Ms } from '../../base/brand.ts';
+import type { Timetable } from '../../locks/rules/timetable.ts';
+import type { Instant } from './instant.ts';
+
+/** Both look at their deadlines this often. One long timer would sleep through a suspend. */
+export const deadlinePollMs: Ms = 50;
+
+/** The guard's first argument, as JSON. The job's words follow it. */
+export interface GuardOrder extends Pick<Timetable, 'termMs' | 'killMs'> {
+  /** When the last confirmed request was first sent. Each renewal is a message with a new one. */
+  readonly sent: Instant;
+}
+
+/** The guard's only message. It comes when the job's own process has ended. */
+export interface GuardReport {
+  /** As a shell reports it. */
+  readonly code: number;
+  /** Whether the guard had told the job to end, because the lock was not renewed. */
+  readonly hasLapsed: boolean;
+  /** Why the job could not be started. */
+  readonly error?: string;
+}

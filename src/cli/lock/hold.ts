@@ -1,0 +1,118 @@
+/** Runs a job under a granted lock: renews the lock, passes signals on, and releases it. */
+import { constants } from 'node:os';
+import type { Ms } from '../../base/brand.ts';
+import { errorText } from '../../base/error.ts';
+import { type Client, ClientError } from '../../client/index.ts';
+import { timetableOf } from '../../locks/rules/timetable.ts';
+import { pause } from '../../system/deadline.ts';
+import { explained } from '../client/failure.ts';
+import { passes } from '../client/poll.ts';
+import { ExitError } from '../exit-code.ts';
+import type { Io } from '../io.ts';
+import { clean } from '../table.ts';
+import type { Grant, LockWanted } from './acquire.ts';
+import { type GuardedJob, startGuardedJob } from './guarded-job.ts';
+import { instantNow, msSince } from './instant.ts';
+
+const retryMs: Ms = 100;
+const leaderPollMs: Ms = 500;
+/** After the lead has moved, a job gets this long to end, or its time to live if that is longer. */
+const windDownMsMin: Ms = 30_000;
+const releaseMsMax: Ms = 5000;
+const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const;
+
+export interface Holding extends LockWanted, Grant {
+  readonly client: Client;
+  readonly io: Io;
+  readonly words: readonly string[];
+  /** The lock is kept until this long after the job's start. */
+  readonly holdMs: Ms;
+}
+
+/** Resolves with why the last renewal failed, or with null if it succeeded. */
+async function keepRenewing(
+  { client, name, fence, ttlMs, sent: granted }: Holding,
+  job: GuardedJob,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const { renewMs } = timetableOf(ttlMs);
+  const timeoutMs = Math.round(Math.max(1500, renewMs));
+  let confirmed = granted;
+  let failure: string | null = null;
+  for (;;) {
+    await pause(failure === null ? Math.max(0, renewMs - msSince(confirmed)) : retryMs, signal);
+    if (signal.aborted) return failure;
+    const sent = instantNow();
+    try {
+      await client.renewLock({ name, timeoutMs, body: { fence } }, { timeoutMs, signal });
+      confirmed = sent;
+      failure = null;
+      job.renewed(sent);
+    } catch (thrown) {
+      if (signal.aborted) return failure ?? 'the agent has not confirmed a renewal';
+      failure = errorText(explained(thrown));
+      if (!(thrown instanceof ClientError && thrown.code === 'conflict')) continue;
+      // Another job may run already.
+      job.signal('SIGKILL');
+      return failure;
+    }
+  }
+}
+
+/** An election without a winner ends no job. If it lasts, the renewals fail. */
+async function endWithLead(holding: Holding, job: GuardedJob, signal: AbortSignal): Promise<void> {
+  const { client, io, ttlMs } = holding;
+  for (; !signal.aborted; await pause(leaderPollMs, signal)) {
+    const answer = await client.getLeader({}, { timeoutMs: ttlMs, signal }).catch(() => null);
+    if (!answer?.leader || answer.leader.peerId === holding.leader) continue;
+    io.err(`bellwether: ${answer.leader.name} leads now, so the job is told to end\n`);
+    job.signal('SIGTERM');
+    await pause(Math.max(windDownMsMin, ttlMs), signal);
+    job.signal('SIGKILL');
+    return;
+  }
+}
+
+async function release({ client, io, name, fence }: Holding, holdMs: Ms): Promise<void> {
+  const never = new AbortController().signal;
+  for (const endMs = performance.now() + releaseMsMax; ; await pause(retryMs, never))
+    try {
+      await client.releaseLock({ name, fence, holdMs }, { timeoutMs: releaseMsMax });
+      return;
+    } catch (thrown) {
+      if (passes(thrown) && performance.now() < endMs) continue;
+      const why = clean(errorText(explained(thrown)));
+      io.err(`bellwether: the lock ${name} may stay for its time to live: ${why}\n`);
+      return;
+    }
+}
+
+/** Resolves with the job's exit code. Throws `outcome unknown` if the job was cut short. */
+export async function runUnderLock(holding: Holding): Promise<number> {
+  const { io, name, fence, words, sent, ttlMs } = holding;
+  const env = { ...io.env, BELLWETHER_LOCK: name, BELLWETHER_FENCE: String(fence) };
+  const { termMs, killMs } = timetableOf(ttlMs);
+  const job = await startGuardedJob(words, env, { sent, termMs, killMs });
+  const received: NodeJS.Signals[] = [];
+  function passOn(signal: NodeJS.Signals): void {
+    job.signal(received.includes(signal) ? 'SIGKILL' : signal);
+    received.push(signal);
+  }
+  for (const signal of passedSignals) process.on(signal, passOn);
+  const done = new AbortController();
+  const renewing = keepRenewing(holding, job, done.signal);
+  if (holding.leader !== null) void endWithLead(holding, job, done.signal);
+  const report = await job.ended;
+  done.abort();
+  for (const signal of passedSignals) process.off(signal, passOn);
+  const failure = await renewing;
+  const isWhole = report !== null && !report.hasLapsed;
+  const holdMs = isWhole && !report.error ? holding.holdMs - msSince(sent) : 0;
+  await release(holding, Math.max(0, Math.round(holdMs)));
+  if (report?.error) io.err(`bellwether: ${clean(`${words[0]}: ${report.error}`)}\n`);
+  if (isWhole) return report.code;
+  const [signal] = received;
+  if (signal !== undefined) return 128 + constants.signals[signal];
+  const why = failure ?? 'it was killed, or this command or its guard was stopped';
+  throw new ExitError('outcome unknown', `the job under the lock ${name} was cut short: ${why}`);
+}

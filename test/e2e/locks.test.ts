@@ -1,0 +1,123 @@
+/** `bellwether lock` on real agents, judged by the jobs' own timestamps. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { type Cluster, createCluster, until } from './cluster.ts';
+import { runCommand } from './command.ts';
+import { contend, overlapsIn, runsIn } from './locked-jobs.ts';
+
+const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
+const poll = <T>(ask: () => T) => expect.poll(ask, { timeout: 60_000, interval: 50 });
+let cluster: Cluster;
+
+const on = (name: string) => ['--url', cluster.node(name).url, '--data', cluster.node(name).data];
+const lock = (name: string, ...words: string[]) =>
+  runCommand(cluster.program, ['lock', ...on(name), ...words], { input: 'from stdin' });
+
+function jobsOf(lockName: string) {
+  const file = join(cluster.dir, `${lockName}.txt`);
+  function start(node: string, ...flags: string[]) {
+    const contender = contend(cluster.program, [lockName, ...on(node), ...flags], file, 600);
+    onTestFinished(() => void contender.child.kill('SIGKILL'));
+    return contender;
+  }
+  const runs = () => runsIn(file);
+  onTestFinished(() => {
+    // The guard of a job that still runs leads its group.
+    const last = runs().at(-1);
+    if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
+  });
+  return { start, runs };
+}
+
+beforeAll(async () => {
+  cluster = await createCluster({ names });
+  cluster.startAll();
+  await cluster.voters(3);
+  // A new cluster knows the release of its last member only after a moment.
+  const grants = async () => (await lock('master-1', 'first', '--', 'true')).exit === 0 || null;
+  await until('a first lock', grants, { deadlineMs: 60_000 });
+});
+afterAll(() => cluster?.stop());
+
+test("the job gets its words, input and a rising fence, and its exit code is the command's", async () => {
+  const job = ['a', '--', 'sh', '-c', 'echo $BELLWETHER_FENCE "$0" $(cat); exit 42', '--json $x'];
+  const [first, second] = [await lock('master-2', ...job), await lock('worker-1', ...job)];
+  expect(first).toMatchObject({
+    exit: 42,
+    out: expect.stringMatching(/^\d+ --json \$x from stdin\n$/),
+  });
+  expect(Number.parseInt(second.out, 10)).toBeGreaterThan(Number.parseInt(first.out, 10));
+  expect(await lock('master-1', 'a', '--', '/no/such')).toMatchObject({ exit: 127 });
+});
+
+test('a leecher, a bad name and a short time to live are refused', async () => {
+  expect(await lock('leecher-1', 'a', '--', 'true')).toMatchObject({ exit: 6 });
+  expect(await lock('master-1', 'a/b', '--', 'true')).toMatchObject({ exit: 2 });
+  expect(await lock('master-1', 'a', '--ttl', '4s', '--', 'true')).toMatchObject({ exit: 2 });
+});
+
+test('--hold keeps the lock after a short job, and --no-wait gives up', async () => {
+  const cron = ['cron', '--no-wait', '--hold', '1h', '--', 'echo', 'ran'];
+  expect(await lock('master-1', ...cron)).toMatchObject({ exit: 0, out: 'ran\n' });
+  expect(await lock('worker-1', ...cron)).toMatchObject({ exit: 9, out: '' });
+  const status = await runCommand(cluster.program, ['status', ...on('worker-1')]);
+  expect(status.out).toMatch(/^lock +cron: through master-1, ended, and is kept until/m);
+});
+
+test.each([
+  ['command', 'SIGKILL'],
+  ['command', 'SIGSTOP'],
+  ['guard', 'SIGKILL'],
+  ['both', 'SIGKILL'],
+] as const)(
+  'after the %s gets %s, the next job starts only when the first is gone',
+  async (who, signal) => {
+    const jobs = jobsOf(`${who}-${signal}`);
+    const first = jobs.start('master-2', '--ttl', '5s');
+    await poll(() => jobs.runs().length).toBe(1);
+    jobs.start('worker-1');
+    if (who !== 'guard') first.child.kill(signal);
+    if (who !== 'command') process.kill(Number(jobs.runs()[0]?.guard), signal);
+    await poll(() => jobs.runs().map(({ fromMs, toMs }) => toMs - fromMs)[1]).toBeGreaterThan(500);
+    expect(overlapsIn(jobs.runs())).toEqual([]);
+    first.child.kill('SIGCONT');
+    expect([7, null]).toContain((await first.ended).exit);
+  },
+);
+
+test('a failover interrupts no job, and a frozen agent ends it', async () => {
+  const jobs = jobsOf('failover');
+  const leader = await cluster.leader();
+  const [own = '', other = ''] = names.filter((name) => name !== leader);
+  const first = jobs.start(own, '--ttl', '10s');
+  await poll(() => jobs.runs().length).toBe(1);
+  await cluster.signal(leader, 'SIGKILL');
+  const killedMs = Date.now();
+  await cluster.leader();
+  cluster.start(leader);
+  jobs.start(other);
+  await poll(() => jobs.runs()[0]?.toMs).toBeGreaterThan(killedMs + 11_000);
+  await cluster.voters(3);
+  expect(jobs.runs()).toHaveLength(1);
+  await cluster.signal(own, 'SIGSTOP');
+  await poll(() => jobs.runs().length).toBe(2);
+  await cluster.signal(own, 'SIGCONT');
+  expect(await first.ended).toMatchObject({ exit: 7, err: expect.stringContaining('cut short') });
+  expect(overlapsIn(jobs.runs())).toEqual([]);
+  await cluster.voters(3);
+});
+
+test('with --leader the job runs beside the leader, and ends in good order when the lead moves', async () => {
+  await poll(() => cluster.leader()).toMatch(/^master/);
+  const leader = await cluster.leader();
+  const heir = leader === 'master-1' ? 'master-2' : 'master-1';
+  const flags = ['lead', '--leader', '--'];
+  expect(await lock(heir, '--no-wait', ...flags, 'true')).toMatchObject({ exit: 9 });
+  const file = join(cluster.dir, 'lead.txt');
+  const orderly = `trap 'sleep 1; echo tidied >${file}; exit 3' TERM; echo "1 1 1" >${file}; sleep 600 & wait`;
+  const first = lock(leader, ...flags, 'sh', '-c', orderly);
+  await poll(() => runsIn(file).length).toBe(1);
+  const second = lock(heir, ...flags, 'cat', file);
+  await runCommand(cluster.program, ['switchover', '--to', heir, ...on(leader)]);
+  expect([await first, await second]).toMatchObject([{ exit: 3 }, { exit: 0, out: 'tidied\n' }]);
+});
