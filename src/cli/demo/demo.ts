@@ -126,6 +126,7 @@ async function linksText(stage: Stage): Promise<string> {
     'Two masters, two workers and a leecher are running.\n',
     `Dashboard: ${link}\n`,
     `S3: ${viewer.s3Url} ('${programText()} api-token create --s3' makes a key)\n`,
+    `${leader.name} leads. ${tryText({ viewer, leader: stage.cluster.node(leader.name) })}`,
   ].join('');
 }
 
@@ -141,15 +142,51 @@ function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite
   );
 }
 
-/** Waits for the index, and returns a search and the commands to try. */
+/** Waits for the index, and returns a search. */
 async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean): Promise<string> {
   const words = areOwn ? searchWordsOf(parts) : manualQuestion;
   // The viewer's model is then loaded when the walk-through searches.
   const node = viewerOf(stage, stage.leader).name;
   const found = await searchWhenReady(stage, { words, node, areOwn, files: filesIn(parts) });
-  const leader = await steadyLeader(stage, 'indexing');
-  const seen = { viewer: viewerOf(stage, leader), leader: stage.cluster.node(leader.name) };
-  return `${foundText(words, found)}\n${leader.name} leads. ${tryText(seen)}`;
+  return foundText(words, found);
+}
+
+/** Stores and publishes the files, and shows what came of it. */
+async function fill(
+  stage: Stage,
+  parts: readonly Part[],
+  options: DemoOptions,
+  own: Io,
+): Promise<void> {
+  const { cluster, waitFor } = stage;
+  const inKubo = options.engine !== 'embedded';
+  if (options.daemons || inKubo) {
+    const seen = await daemonsOfAll(stage);
+    if (!options.json) own.out(`${daemonsText(stage, seen)}\n`);
+  }
+  // Edits of a name are indexed only if the name is, so it is searched in place of its parts.
+  const isSplit = parts[0]?.path !== options.files;
+  // Followers get only the pins that may be everywhere.
+  const max = options.daemons ? copiesMax : 3;
+  const pins = await store(stage, parts, { max, index: !isSplit });
+  const areOwn = options.files !== shippedFile('docs');
+  const files = { path: options.files, areOwn, cacheFolder: stage.folder, index: isSplit };
+  const publishing = { name: storing, detail: () => 'publishing them' };
+  const { site } = await waitFor(publishing, async () => ({
+    site: await publishFiles(cluster.node(gatewayName).client(), files, own),
+  }));
+  if (isSplit && site === null) await store(stage, parts, { max, index: true });
+  if (options.json) {
+    const leader = await steadyLeader(stage, publishing.name);
+    const { s3Url } = cluster.node(gatewayName);
+    const nodes = nodeRows(cluster);
+    own.out(`${JSON.stringify({ ok: true, nodes, leader, pins, site, s3Url })}\n`);
+  } else {
+    own.out(fitted(storedText(parts, pins, site)));
+    const summary = fitted(await searchText(stage, parts, areOwn));
+    const kubo = inKubo ? `\n${kuboText(stage, pins)}` : '';
+    own.out(`${summary}${kubo}`);
+  }
 }
 
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
@@ -165,36 +202,14 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
   const say = (text: string): void => own.err(`${text}\n`);
   try {
     await onStage({ ...options, bytes, usualPorts: true, say, progress }, own, async (stage) => {
-      const { cluster, waitFor } = stage;
-      const inKubo = options.engine !== 'embedded';
       if (!options.json) own.out(fitted(await linksText(stage)));
-      if (options.daemons || inKubo) {
-        const seen = await daemonsOfAll(stage);
-        if (!options.json) own.out(`${daemonsText(stage, seen)}\n`);
-      }
-      // Edits of a name are indexed only if the name is, so it is searched in place of its parts.
-      const isSplit = parts[0]?.path !== options.files;
-      // Followers get only the pins that may be everywhere.
-      const max = options.daemons ? copiesMax : 3;
-      const pins = await store(stage, parts, { max, index: !isSplit });
-      const areOwn = options.files !== shippedFile('docs');
-      const files = { path: options.files, areOwn, cacheFolder: stage.folder, index: isSplit };
-      const publishing = { name: storing, detail: () => 'publishing them' };
-      const { site } = await waitFor(publishing, async () => ({
-        site: await publishFiles(cluster.node(gatewayName).client(), files, own),
-      }));
-      if (isSplit && site === null) await store(stage, parts, { max, index: true });
-      if (options.json) {
-        const leader = await steadyLeader(stage, publishing.name);
-        const { s3Url } = cluster.node(gatewayName);
-        const nodes = nodeRows(cluster);
-        own.out(`${JSON.stringify({ ok: true, nodes, leader, pins, site, s3Url })}\n`);
-      } else {
-        own.out(fitted(storedText(parts, pins, site)));
-        const summary = fitted(await searchText(stage, parts, areOwn));
-        const kubo = inKubo ? `\n${kuboText(stage, pins)}` : '';
-        own.out(`${summary}${kubo}\nCtrl-C stops all five agents.\n`);
-      }
+      await fill(stage, parts, options, own).catch((thrown: unknown) => {
+        // The export line invites the user to kill the leader at once.
+        const isInvited = !options.json && stage.cluster.nodes.some((node) => !node.alive());
+        if (!isInvited) throw thrown;
+        say("An agent has ended, so the demo's own files may be incomplete. The others go on.");
+      });
+      if (!options.json) own.out('\nCtrl-C stops all five agents.\n');
       const signal = await stage.untilInterrupted();
       say(`\n${signal}: stopping the five agents ...`);
     });
