@@ -17,7 +17,7 @@ const listings = /^(ls|status|members|leader|health|top|alerts)$/;
 export const watchFlags = '-w, --watch [interval]';
 
 export function actFor(io: Io, exit: Run): Act {
-  return (run) =>
+  return (run, reportOwn) =>
     async (...given) => {
       const command = given.at(-1) as Command;
       const options = command.opts<ConnectionOptions & Record<string, unknown>>();
@@ -41,6 +41,8 @@ export function actFor(io: Io, exit: Run): Act {
         if (repeats) exit(await watch(io, { everyMs, json }, once));
         else await once(io);
       } catch (thrown) {
+        const own = reportOwn?.(thrown, io, options) ?? null;
+        if (own !== null) return exit(own);
         const code = reportError(thrown, io, json, (detail) => inTypedWords(command, detail));
         const wasRefused = code === exitCodes['no leader'] && thrown instanceof ClientError;
         const incident = wasRefused && !json && client && (await degradedText(client));

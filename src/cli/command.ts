@@ -15,9 +15,13 @@ export interface Context {
   readonly exit: Run;
 }
 
+/** Prints an error in a command's own way, and returns its exit code; null leaves it to others. */
+export type ReportError = (thrown: unknown, io: Io, options: Context['options']) => number | null;
+
 /** Makes a commander action out of a command that talks to an agent. */
 export type Act = (
   run: (context: Context) => Promise<void>,
+  reportOwn?: ReportError,
 ) => (...given: unknown[]) => Promise<void>;
 
 /** Receives the exit code of a command that needs no agent. */

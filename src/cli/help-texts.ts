@@ -37,9 +37,10 @@ export const topics: readonly Topic[] = [
   {
     name: 'operate',
     heading: 'Operate',
-    summary: 'daemons, settings, maintenance, updates and removing nodes',
+    summary: 'daemons, settings, maintenance, updates, locks and removing nodes',
     commands:
-      'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
+      'daemon config lock gc switchover drain undrain pause resume safe-to-stop update leave ' +
+      'forget',
   },
   {
     name: 'access',
@@ -68,19 +69,19 @@ export const everyday: Readonly<Record<string, string>> = {
   agent: "run this machine's agent",
   join: "add this machine, with a token from 'token create'",
   status: 'show the leader, the members and what needs attention',
+  leader: 'show who leads',
+  members: 'list the members with their roles and ranks',
+  health: 'show the health scores, and what lowers them',
+  daemon: 'list, start and restart kubo, ipfs-cluster and Lotus',
+  lock: 'run a command on one machine at a time',
   ui: 'sign in to the dashboard',
   add: 'store files or folders',
-  sync: 'store a folder as the next version of a name',
-  ls: 'list what is stored',
-  get: 'download a file or folder',
-  search: 'find files by their words and their meaning',
-  share: 'make a secret link to a file or folder',
 };
 
 /** Commands that are easy to confuse, and what each is for. Each one's help names the others. */
 export const lookAlikes: readonly Readonly<Record<string, string>>[] = [
   {
-    token: 'lets one machine join the cluster',
+    token: 'lets machines join the cluster',
     'api-token': 'lets an application or a person use the HTTP API',
   },
   {
@@ -135,7 +136,9 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   index: ['index status', 'index import embeddings vectors.jsonl'],
   graph: ['graph neighbors CID/readme.md --direction both'],
-  events: ['events -f --type member'],
+  status: ['status --node worker-1', 'status --check'],
+  events: ['events -f --type member', 'events --all -f'],
+  lock: ['lock reindex -- ./reindex.sh', 'lock nightly --no-wait --hold 1h -- ./report.sh'],
   'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a', 'what-if add --bytes 4TB'],
   daemon: ['daemon ls --watch', 'daemon restart ipfs'],
   backup: [
@@ -161,3 +164,23 @@ export const versionsAdvice =
   "'bellwether name history @NAME/path' lists the versions of a file, " +
   "'bellwether cp @NAME:VERSION/path @NAME/path' puts one back, and " +
   "'bellwether name rollback NAME' does so for a whole name";
+
+/** Words that people try as commands. The nearest spelling would mislead them. */
+const naturalWords: Readonly<Record<string, string>> = {
+  'history versions rollback undo revert': versionsAdvice,
+  'start run serve up':
+    "'bellwether agent' runs this machine's agent, and 'bellwether daemon start' starts a daemon",
+  'stop restart down':
+    "End an agent with Ctrl-C or systemctl, after 'bellwether safe-to-stop'. " +
+    "'bellwether daemon stop' and 'daemon restart' act on a daemon",
+  'logs log':
+    "'bellwether events' shows what happened, and 'bellwether daemon logs' a daemon's log",
+  'watch monitor': "'bellwether top' and 'bellwether events -f' watch the cluster",
+  'info peers': "'bellwether status' shows the cluster, and 'bellwether members' its members",
+};
+
+export function adviceOnWord(word: string): string | null {
+  return (
+    Object.entries(naturalWords).find(([words]) => words.split(' ').includes(word))?.[1] ?? null
+  );
+}

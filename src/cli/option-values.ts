@@ -54,3 +54,12 @@ export function keyValue(
   if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
   throw new InvalidArgumentError('It takes KEY=VALUE.');
 }
+
+export const nodeFlags = ['--node <name>', 'the member to ask, through this agent'] as const;
+
+/** The flags and the description of `--rank`. */
+export const rankFlags = (otherwise: string) =>
+  [
+    '--rank <number>',
+    `0 to 999 within the role; the highest leads (default: ${otherwise})`,
+  ] as const;

@@ -1,5 +1,6 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 
+import { didYouMean } from '../base/suggest.ts';
 import { plural } from '../base/words.ts';
 import { type Client, ClientError, type Download, type FilePage } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
@@ -76,6 +77,14 @@ async function pinsNamed(client: Client, text: string): Promise<Named | null> {
     return { name, path, pins: [newest, ...older], total: page.total };
   }
   return null;
+}
+
+/** The end of an error's text. Only the newest pins are compared, among them those of names. */
+export async function suggestPinName(client: Client, typed: string): Promise<string> {
+  const page = await client
+    .listFiles({ sort: 'date', descending: true, limit: 1000 })
+    .catch(() => null);
+  return didYouMean(typed, page?.pins.map(({ name }) => name) ?? []);
 }
 
 /** Throws `conflict` if several pins have the name, or if other names would end with the pin. */

@@ -7,10 +7,12 @@ import type { Run } from './command.ts';
 import { addCommands, hasModule } from './command-modules.ts';
 import { exitCodes } from './exit-code.ts';
 import { addHelpCommand, configureHelp, helpColumns } from './help.ts';
-import { versionsAdvice } from './help-texts.ts';
+import { adviceOnWord } from './help-texts.ts';
 import type { Io } from './io.ts';
 import { repeated } from './option-values.ts';
 import { useTerminalOf, wrapped } from './terminal.ts';
+
+const unknownCheck = 3;
 
 /** Expands `~` in every option and argument whose placeholder says that it is a path. */
 function expandPaths(command: Command, { env }: Io): void {
@@ -66,8 +68,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
   };
   const program = await createProgram(io, setExit, argv[0]);
   try {
-    if (/^(history|versions|rollback|undo|revert)$/.test(argv[0] ?? ''))
-      program.error(wrapped(`error: unknown command '${argv[0]}'. ${versionsAdvice}`));
+    const advice = adviceOnWord(argv[0] ?? '');
+    if (advice !== null) program.error(wrapped(`error: unknown command '${argv[0]}'. ${advice}`));
     await program.parseAsync(argv, { from: 'user' });
   } catch (thrown) {
     if (!(thrown instanceof CommanderError))
@@ -77,7 +79,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
     const detail = thrown.message.replace(/^error: /, '');
     const failure = { ok: false, code: 'usage', detail, exit: exitCodes.usage };
     if (argv.includes('--json')) io.out(`${JSON.stringify(failure)}\n`);
-    return exitCodes.usage;
+    // To Nagios, the code of a usage error means a critical state.
+    return argv[0] === 'status' && argv.includes('--check') ? unknownCheck : exitCodes.usage;
   }
   return exit;
 }

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 
 const refusedField = /^(?:body|query)\.(\w+)(?=:)/;
+const refusedArgument = /^path\.\w+: got "(.*?)"\./;
 const missingPath = /^\w{46,}(\/.+)(?= does not exist$)/s;
 
 export function inTypedWords(command: Command, detail: string): string {
@@ -10,6 +11,7 @@ export function inTypedWords(command: Command, detail: string): string {
       const option = command.options.find((each) => each.attributeName() === name);
       return option?.long !== undefined && !option.negate ? option.long : field;
     })
+    .replace(refusedArgument, "'$1' is not valid here.")
     .replace(missingPath, (place, path: string) => {
       const [typed = place, other] = command.args.filter((word) => word.endsWith(path));
       return other === undefined ? typed : place;

@@ -28,7 +28,7 @@ import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import { type Io, ownsProcess } from '../io.ts';
-import { repeated } from '../option-values.ts';
+import { rankFlags, repeated } from '../option-values.ts';
 import {
   agentArguments,
   checkServiceFlags,
@@ -296,6 +296,7 @@ export function withAgentOptions(command: Command): Command {
     .option('--service', 'install and start a systemd service instead of running in the foreground')
     .option('--user <name>', 'with --service: the user that runs it (default: root)')
     .option('--zone <zone>', 'failure zone, used to spread copies')
+    .option(...rankFlags('0, or that of the certificate'))
     .option('--tag <key=value>', "a tag that pins' rules can select; repeat for each", repeated)
     .option('--config <file>', 'YAML configuration file')
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')

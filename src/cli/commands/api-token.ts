@@ -9,7 +9,7 @@ import { idInAccessKey } from '../../wire/s3-key.ts';
 import { changeText, outcomeText } from '../../wording/audit-text.ts';
 import { keyExamples, keyExports } from '../../wording/s3-key-text.ts';
 import type { Act, Context } from '../command.ts';
-import { durationMsOrNever, parseWholeNumber } from '../option-values.ts';
+import { durationMsOrNever, nodeFlags, parseWholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
 import { fitted } from '../terminal.ts';
 
@@ -86,7 +86,8 @@ function auditTable(entries: readonly AuditEntry[]): string {
 }
 
 async function audit({ client: several, options, print }: Context): Promise<void> {
-  const { by, after, last } = options as { by?: string; after?: number; last?: number };
+  const { by, node } = options as { by?: string; node?: string };
+  const { after, last } = options as { after?: number; last?: number };
   // Each node numbers its own entries.
   const client = await firstAnswering(several);
   const kept = last ?? (after === undefined ? lastDefault : Number.POSITIVE_INFINITY);
@@ -95,7 +96,7 @@ async function audit({ client: several, options, print }: Context): Promise<void
   let entries: AuditEntry[] = [];
   let next = after ?? 0;
   for (let hasMore = true; hasMore; ) {
-    const page = await client.listAuditEntries({ after: next, limit: pageLimit });
+    const page = await client.listAuditEntries({ after: next, limit: pageLimit, node });
     entries.push(...page.entries.filter(isWanted));
     entries = entries.slice(Math.max(0, entries.length - kept));
     [next, hasMore] = [page.next, page.entries.length === pageLimit];
@@ -143,5 +144,6 @@ export function addApiTokenCommands(program: Command, act: Act): void {
       parseWholeNumber,
     )
     .option('--after <seq>', 'only entries after this number', parseWholeNumber)
+    .option(...nodeFlags)
     .action(act(audit));
 }

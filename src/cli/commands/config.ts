@@ -6,6 +6,7 @@
 import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { AgentError } from '../../base/error.ts';
+import { didYouMean } from '../../base/suggest.ts';
 import type { Setting } from '../../client/index.ts';
 import { checkConfig } from '../../node/config/config.ts';
 import { masked } from '../../node/config/masked.ts';
@@ -39,8 +40,11 @@ async function get({ client, args: [key], print }: Context): Promise<void> {
   const exact = all.find((one) => one.key === key);
   if (exact !== undefined) return print(exact, () => settingText(exact));
   const settings = all.filter((one) => key === undefined || one.key.startsWith(`${key}.`));
-  if (settings.length === 0)
-    throw new AgentError('not-found', `no setting ${key}; 'bellwether config get' lists them`);
+  if (settings.length === 0) {
+    const keys = all.map((one) => one.key);
+    const hint = didYouMean(key ?? '', keys) || "; 'bellwether config get' lists them";
+    throw new AgentError('not-found', `no setting ${key}${hint}`);
+  }
   const rows = settings.map((one) => {
     return [one.key, one.clusterWide ? 'cluster' : 'node', sourceText(one), valueText(one)];
   });

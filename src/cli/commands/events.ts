@@ -1,19 +1,33 @@
-/** The `events` command, which prints an agent's latest events and can follow new ones. */
+/** The `events` command, which prints and follows the events of one member or of all. */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { errorText } from '../../base/error.ts';
-import type { AgentEvent, EventPage } from '../../client/index.ts';
+import { type AgentEvent, ClientError, type EventPage } from '../../client/index.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import { type EventNames, eventText } from '../../wording/event-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { parseWholeNumber } from '../option-values.ts';
+import { ExitError } from '../exit-code.ts';
+import { nodeFlags, parseWholeNumber } from '../option-values.ts';
 import { clean } from '../table.ts';
 import { columns, labelled } from '../terminal.ts';
 
 const pageLimit = 1000;
 const pollMs = 500;
+const membersAtOnce = 32;
+const membersEveryMs = 5000;
+
+interface Options {
+  readonly last: number;
+  readonly type?: string;
+  readonly follow?: true;
+  readonly node?: string;
+  readonly all?: true;
+}
+
+type Ask = (query: { last: number } | { after: number }) => Promise<EventPage>;
 
 function localTime(date: Date): string {
   const day = date.toDateString();
@@ -21,47 +35,145 @@ function localTime(date: Date): string {
   return day === new Date().toDateString() ? time : `${day.slice(4, 10)} ${time}`;
 }
 
-export function eventLine(event: AgentEvent, names: EventNames): string {
+/** `source` is a column between the time and the text. */
+export function eventLine(event: AgentEvent, names: EventNames, source = ''): string {
   const { title, cause } = eventText(event, names);
   // On a terminal, the local time to the second leaves more room for the text.
   const at = columns() === null ? event.at : localTime(new Date(event.at));
-  return labelled(`${at}  `, at.length + 2, clean(cause === '' ? title : `${title} (${cause})`));
+  const label = `${at}  ${source}`;
+  return labelled(label, label.length, clean(cause === '' ? title : `${title} (${cause})`));
 }
 
-async function events({ client, io, options, print }: Context): Promise<void> {
-  const { last, type = '', follow } = options as { last: number; type?: string; follow?: true };
-  const ask = (query: { last: number } | { after: number }): Promise<EventPage> =>
-    client.listEvents({ ...query, limit: pageLimit });
-  const wanted = (page: EventPage): AgentEvent[] =>
-    page.events.filter((event) => event.type.startsWith(type));
-  const show = (event: AgentEvent): void => print(event, () => eventLine(event, page));
+const lastOf = <T>(items: readonly T[], count: number): T[] =>
+  items.slice(Math.max(0, items.length - count));
+
+const wantedIn = (page: EventPage, { type = '' }: Options): AgentEvent[] =>
+  page.events.filter((event) => event.type.startsWith(type));
+
+/** The last events that the options ask for, as one page. */
+async function pastOf(ask: Ask, options: Options): Promise<EventPage> {
+  const { last, type = '' } = options;
   let page = await ask({ last: type === '' ? last : pageLimit });
-  let past = wanted(page);
+  let past = wantedIn(page, options);
+  if (type === '' || past.length >= last) return { ...page, events: lastOf(past, last) };
   // Events of one type may lie far back.
-  if (type !== '' && past.length < last) {
-    past = [];
-    const names: Record<string, string> = {};
-    for (let after = 0, isFull = true; isFull; after = page.next) {
-      page = await ask({ after });
-      past = [...past, ...wanted(page)].slice(-last);
-      Object.assign(names, page.names);
-      isFull = page.events.length === pageLimit;
-    }
-    page = { ...page, names };
+  past = [];
+  const names: Record<string, string> = {};
+  for (let after = 0, isFull = true; isFull; after = page.next) {
+    page = await ask({ after });
+    past = lastOf([...past, ...wantedIn(page, options)], last);
+    Object.assign(names, page.names);
+    isFull = page.events.length === pageLimit;
   }
-  past.slice(last === 0 ? pageLimit : -last).forEach(show);
-  for (let isLost = false; follow === true; await wait(page.events.length < pageLimit ? pollMs : 0))
+  return { ...page, names, events: past };
+}
+
+interface Following {
+  readonly ask: Ask;
+  /** null if the member has not answered yet. */
+  readonly from: EventPage | null;
+  readonly show: (page: EventPage) => void;
+  /** Whether the error may pass. */
+  readonly mayPass: (thrown: unknown) => boolean;
+  readonly isWanted: () => boolean;
+}
+
+async function follow({ io }: Context, options: Options, following: Following): Promise<void> {
+  const { ask, show, mayPass, isWanted } = following;
+  let page = following.from;
+  let isLost = page === null;
+  while (isWanted()) {
+    await wait(!isLost && page?.events.length === pageLimit ? 0 : pollMs);
     try {
       // An agent that is stopping or joining gives no name.
-      page = { ...page, ...(await ask({ after: page.next })) };
-      wanted(page).forEach(show);
+      page = page ? { ...page, ...(await ask({ after: page.next })) } : await pastOf(ask, options);
+      show({ ...page, events: wantedIn(page, options) });
       isLost = false;
     } catch (thrown) {
-      if (!passes(thrown)) throw thrown;
-      if (!isLost) io.err(`bellwether: ${errorText(explained(thrown))}; trying again\n`);
+      if (!mayPass(thrown)) throw thrown;
+      if (!isLost) io.err(`bellwether: ${clean(errorText(explained(thrown)))}; trying again\n`);
       isLost = true;
-      page = { ...page, events: [] };
     }
+  }
+}
+
+const askerOf =
+  ({ client }: Context, node: string | undefined): Ask =>
+  (query) =>
+    client.listEvents({ ...query, node, limit: pageLimit });
+
+async function eventsOfOne(context: Context, options: Options): Promise<void> {
+  const ask = askerOf(context, options.node);
+  function show(page: EventPage): void {
+    for (const event of page.events) context.print(event, () => eventLine(event, page));
+  }
+  const from = await pastOf(ask, options);
+  show(from);
+  if (options.follow)
+    await follow(context, options, { ask, from, show, mayPass: passes, isWanted: () => true });
+}
+
+/** A member may be down, of an older release or just removed, and the others still count. */
+const isOfOneMember = (thrown: unknown): boolean =>
+  passes(thrown) ||
+  (thrown instanceof ClientError && ['not-built', 'not-found'].includes(thrown.code));
+
+async function eventsOfAll(context: Context, options: Options): Promise<void> {
+  const { client, io, print } = context;
+  const memberNames = async (): Promise<string[]> =>
+    (await client.listMembers()).members.map(({ name }) => name);
+  let names = await memberNames();
+  const width = Math.max(...names.map(({ length }) => length));
+  const show = (node: string, event: AgentEvent, page: EventPage): void =>
+    print({ node, ...event }, () => eventLine(event, page, `${node.padEnd(width)}  `));
+
+  const slots = createSemaphore(membersAtOnce);
+  const pages = new Map<string, EventPage>();
+  async function read(node: string): Promise<void> {
+    try {
+      pages.set(node, await pastOf(askerOf(context, node), options));
+    } catch (thrown) {
+      if (!isOfOneMember(thrown)) throw thrown;
+      const why = clean(errorText(explained(thrown)));
+      io.err(`bellwether: the events of ${node} are missing: ${why}\n`);
+    }
+  }
+  await Promise.all(names.map((node) => slots.run(() => read(node))));
+  if (pages.size === 0) throw new ExitError('not now', 'no member has answered');
+  const past = [...pages]
+    .flatMap(([node, page]) => page.events.map((event) => ({ node, event, page })))
+    .sort((a, b) => Date.parse(a.event.at) - Date.parse(b.event.at));
+  for (const { node, event, page } of lastOf(past, options.last)) show(node, event, page);
+  if (!options.follow) return;
+
+  // Each member has its own loop, so that a silent one holds up no other.
+  const followed = new Set<string>();
+  const failure = Promise.withResolvers<never>();
+  function begin(node: string): void {
+    followed.add(node);
+    follow(context, options, {
+      ask: askerOf(context, node),
+      from: pages.get(node) ?? null,
+      show: (page) => {
+        for (const event of page.events) show(node, event, page);
+      },
+      mayPass: isOfOneMember,
+      isWanted: () => names.includes(node),
+    }).then(() => {
+      followed.delete(node);
+      pages.delete(node);
+    }, failure.reject);
+  }
+  for (;;) {
+    for (const node of names) if (!followed.has(node)) begin(node);
+    await Promise.race([wait(membersEveryMs), failure.promise]);
+    names = await memberNames().catch(() => names);
+  }
+}
+
+function events(context: Context): Promise<void> {
+  const options = context.options as unknown as Options;
+  return options.all ? eventsOfAll(context, options) : eventsOfOne(context, options);
 }
 
 export function addEventsCommand(program: Command, act: Act): void {
@@ -71,5 +183,7 @@ export function addEventsCommand(program: Command, act: Act): void {
     .option('-f, --follow', 'keep printing new events')
     .option('-n, --last <count>', 'how many past events, up to 1000', parseWholeNumber, 30)
     .option('--type <prefix>', 'only types that begin with this, such as member or daemon')
+    .option(...nodeFlags)
+    .addOption(new Option('--all', "merge all members' events by their times").conflicts('node'))
     .action(act(events));
 }

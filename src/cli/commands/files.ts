@@ -23,7 +23,14 @@ import {
   usageOf,
 } from '../listings.ts';
 import { parseWholeNumber } from '../option-values.ts';
-import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOfVersion } from '../pin-name.ts';
+import {
+  cidPlaceOf,
+  contentAt,
+  newestPlaceOf,
+  type Place,
+  rootOfVersion,
+  suggestPinName,
+} from '../pin-name.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
@@ -56,12 +63,11 @@ async function placeOf(context: Context, text: string): Promise<Place> {
   if (place !== null) return place;
   // This says what is wrong with a version that is no number.
   if (/^@[^/]*:/.test(text)) versionReferenceOf(text);
-  if (isNameReference(text))
-    throw new AgentError(
-      'not-found',
-      `no name ${text.slice(1).split(/[/:]/)[0]}, and no pin has that name`,
-    );
-  throw new AgentError('not-found', `${text.split('/')[0]} is no CID, and no pin has that name`);
+  const isName = isNameReference(text);
+  const [word = ''] = isName ? text.slice(1).split(/[/:]/) : text.split('/');
+  const what = isName ? `no name ${word}` : `${word} is no CID`;
+  const hint = await suggestPinName(context.client, word);
+  throw new AgentError('not-found', `${what}, and no pin has that name${hint}`);
 }
 
 const shownName = ({ name, isName }: FilePage['pins'][number]): string =>

@@ -4,10 +4,10 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { InputOf, Role } from '../../client/index.ts';
 import { onlyLoopbackText } from '../../node/trust/join-failure.ts';
 import { areAllLoopback } from '../../system/loopback.ts';
-import { decodeJoinToken } from '../../wire/join-token.ts';
+import { decodeJoinToken, tokenPrefix } from '../../wire/join-token.ts';
 import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
-import { durationMs } from '../option-values.ts';
+import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
@@ -30,13 +30,19 @@ function isOnlyLocal(token: string): boolean {
 }
 
 export function addIdentityCommands(program: Command, act: Act): void {
-  const token = program.command('token').description('manage single-use join tokens');
+  const token = program.command('token').description('manage the tokens with which machines join');
   token
     .command('create')
     .description('create a token for `bellwether join TOKEN`')
     .requiredOption('--role <role>', roles.join(', '), roleOf)
     .option('--name <name>', 'fix the name of the new node (default: it chooses)')
     .option('--zone <zone>', 'fix its failure zone (default: it chooses)')
+    .option(...rankFlags('it chooses'), parseWholeNumber)
+    .option(
+      '--uses <count>',
+      'how many workers or leechers it admits, up to 1000',
+      parseWholeNumber,
+    )
     .addOption(
       new Option('--ttl <time>', 'how long the token is valid')
         .argParser(secondsOf)
@@ -44,11 +50,15 @@ export function addIdentityCommands(program: Command, act: Act): void {
     )
     .action(
       act(async ({ client, io, options, print }) => {
-        const { role, name, zone, ttl } = options;
-        const body = { role, name, zone, ttlSeconds: ttl };
+        const { role, name, zone, rank, uses, ttl } = options;
+        const body = { role, name, zone, rank, uses, ttlSeconds: ttl };
         const made = await client.createJoinToken({ body } as InputOf<'createJoinToken'>);
         // Only the token goes to standard output, so that a script can capture it.
-        io.err(`for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`);
+        io.err(
+          (made.uses ?? 1) === 1
+            ? `for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`
+            : `for ${made.uses} ${made.role}s, until ${made.expiresAt}; on each machine:\n`,
+        );
         // A terminal shows the whole line. Anywhere else, standard error may be a log.
         io.err(`  bellwether join ${io.watched && io.screen ? made.token : 'TOKEN'}\n`);
         if (programText() !== 'bellwether')
@@ -69,29 +79,45 @@ export function addIdentityCommands(program: Command, act: Act): void {
           row.name ?? '',
           row.zone ?? '',
           row.state,
+          `${row.used ?? Number(row.usedBy !== null)}/${row.uses ?? 1}`,
           row.expiresAt,
           row.usedBy ?? '',
         ]);
-        const head = ['ID', 'ROLE', 'NAME', 'ZONE', 'STATE', 'EXPIRES', 'USED BY'];
+        const head = ['ID', 'ROLE', 'NAME', 'ZONE', 'STATE', 'USES', 'EXPIRES', 'USED BY'];
         print(tokens, () => tableOf(head, rows));
+      }),
+    );
+  token
+    .command('revoke')
+    .description('let a token admit no more machines')
+    .argument('<id>', "its id from 'token ls', or the token itself")
+    .action(
+      act(async ({ client, args: [given = ''], print }) => {
+        const id = given.startsWith(tokenPrefix) ? decodeJoinToken(given).id : given;
+        const done = await client.revokeJoinToken({ id });
+        const stay = done.used ? '; the machines that have joined with it stay members' : '';
+        print(done, () => `join token ${id} is ${done.state}, and admits nobody${stay}\n`);
       }),
     );
   program
     .command('role')
     .description('manage the roles of members')
     .command('set')
-    .description('change the role of a member without rejoining')
+    .description('change the role, rank or zone of a member without rejoining')
     .argument('<name>', 'the member')
     .argument('<role>', roles.join(', '), roleOf)
     .option('--zone <zone>', 'its new failure zone (default: unchanged)')
+    .option(...rankFlags('unchanged'), parseWholeNumber)
     .action(
-      act(async ({ client, args: [name = '', role = ''], options: { zone }, print }) => {
-        const body = { role: role as Role, zone: zone as string | undefined };
+      act(async ({ client, args: [name = '', role = ''], options, print }) => {
+        const { zone, rank } = options as { zone?: string; rank?: number };
+        const body = { role: role as Role, zone, rank };
         const done = await client.setMemberRole({ name, body });
         const led = done.handedOver ? ', and transferred leadership first' : '';
         const was = done.was === done.role ? 'as before' : `now, it was a ${done.was}${led}`;
         const now = done.changed ? was : 'already';
-        print(done, () => `${done.name} is a ${done.role} ${now}, in zone ${done.zone}\n`);
+        const ranked = rank === undefined ? '' : `, with rank ${done.rank}`;
+        print(done, () => `${done.name} is a ${done.role} ${now}, in zone ${done.zone}${ranked}\n`);
       }),
     );
   program

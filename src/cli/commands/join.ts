@@ -23,6 +23,7 @@ import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import { rankFlags } from '../option-values.ts';
 import { programText, shellArgument } from '../program-name.ts';
 import {
   checkServiceFlags,
@@ -39,6 +40,7 @@ interface FolderOptions {
   readonly data?: string;
   readonly name?: string;
   readonly zone?: string;
+  readonly rank?: string;
   readonly json?: boolean;
 }
 
@@ -48,7 +50,13 @@ function howToStart(data: string): string {
 }
 
 async function init(options: FolderOptions, io: Io): Promise<number> {
-  const flags = { nodeId: options.name, zone: options.zone, data: options.data, role: 'master' };
+  const flags = {
+    nodeId: options.name,
+    zone: options.zone,
+    rank: options.rank,
+    data: options.data,
+    role: 'master',
+  };
   const config = loadConfig({ file: null, env: io.env, flags, certified: () => ({}) });
   const { data, nodeId: name, zone, rank, workersMayLead } = config;
   const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
@@ -249,6 +257,7 @@ export function addJoinCommands(program: Command, io: Io, exit: Run): void {
     .description('create a cluster: its keys and the data folder of its first master')
     .option('--name <name>', 'name of this node (default: the host name)')
     .option('--zone <zone>', 'failure zone (default: default)')
+    .option(...rankFlags('0'))
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--json', 'print the result as JSON')
     .action((options: FolderOptions) =>

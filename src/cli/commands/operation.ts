@@ -52,7 +52,7 @@ const candidatesText = (candidates: readonly Candidate[]): string =>
     ]),
   );
 
-async function switchover({ client, options, print }: Context): Promise<void> {
+async function switchover({ client, io, json, options, print }: Context): Promise<void> {
   const { to, dryRun = false } = options as { to?: string; dryRun?: boolean };
   const answer = await client.transferLeadership({ body: { to, dryRun } }).catch((thrown) => {
     if (!(thrown instanceof ClientError) || thrown.status !== 409) throw thrown;
@@ -60,10 +60,16 @@ async function switchover({ client, options, print }: Context): Promise<void> {
     const text = `leadership was not transferred: ${thrown.message}\n${table}`;
     throw new ExitError('conflict', text.trimEnd());
   });
-  const { candidates, from, term } = answer;
-  if (dryRun)
-    print(answer, () => `${from} would hand over to ${answer.to}\n${candidatesText(candidates)}`);
-  else print(answer, () => `${answer.to} leads in term ${term}, after ${from}\n`);
+  const { candidates, from, term, takesBack } = answer;
+  const done = dryRun
+    ? `${from} would hand over to ${answer.to}\n${candidatesText(candidates)}`
+    : `${answer.to} leads in term ${term}, after ${from}\n`;
+  print(answer, () => done);
+  if (takesBack === undefined || json) return;
+  io.err(
+    `bellwether: ${takesBack} has a higher rank, and will take the lead back soon, unless the ` +
+      `cluster is paused. To prevent that, drain ${takesBack}, or change a rank with 'role set'\n`,
+  );
 }
 
 const selfOf = async (client: Client) => (await (await firstAnswering(client)).getStatus()).node;

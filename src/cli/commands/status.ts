@@ -1,22 +1,33 @@
 /** The `status`, `members` and `leader` commands. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { spanOf } from '../../base/words.ts';
-import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
-import { isLoopbackUrl } from '../../system/loopback.ts';
+import type {
+  Client,
+  DepartedMember,
+  Leadership,
+  Lock,
+  Member,
+  Status,
+} from '../../client/index.ts';
 import { shortId } from '../../system/release.ts';
 import { heightText } from '../../wording/chain-text.ts';
 import { obstacleText } from '../../wording/election-text.ts';
 import { alarmLabel, degradedReasonText } from '../../wording/health-text.ts';
 import { spaced } from '../../wording/phrases.ts';
 import { rebalanceText } from '../../wording/rebalance-text.ts';
-import type { Act } from '../command.ts';
-import { printing } from '../command.ts';
+import type { Act, Context, ReportError } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { federationLines } from '../federation-text.ts';
 import { degradedText, incidentsText } from '../incident-text.ts';
+import type { Io } from '../io.ts';
+import { nodeFlags } from '../option-values.ts';
+import { type Check, checkCodes, checkLine, checkOf, failedCheck } from '../status-check.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { fieldsText, wrapped } from '../terminal.ts';
+
+/** Nagios gives up on a check after 10 s. */
+const checkMsMax = 8000;
 
 type Copies = NonNullable<Status['replication']>;
 
@@ -57,24 +68,16 @@ export const healthCells = ({
 }: Pick<MemberRow, 'state' | 'health' | 'score'>): [string | undefined, number | null] =>
   state === 'failed' || state === 'left' ? [undefined, null] : [health, score ?? null];
 
-const hostsOf = ({ addresses = [] }: MemberRow): string =>
-  [...new Set(addresses.map((address) => address.split('/')[2]))].sort().join();
-
-/** A loopback address of another machine would lead to this one. */
-function urlText(member: MemberRow, { node, members }: Status): string | null | undefined {
-  const { statusUrl, name } = member;
-  const self = members.find((one) => one.name === node.name);
-  if (self === undefined || name === self.name || !isLoopbackUrl(statusUrl ?? null))
-    return statusUrl;
-  const isHere = statusUrl !== self.statusUrl && hostsOf(member) === hostsOf(self);
-  return isHere ? statusUrl : `only on ${name} itself`;
-}
+/** A loopback URL of another machine is null, because it would lead to this one. */
+const urlText = ({ statusUrl, name, state }: MemberRow): string | null =>
+  statusUrl ?? (state === 'alive' ? `/status?node=${name}` : null);
 
 const membersTable = (members: readonly MemberRow[], page: Status): string =>
   tableOf(
     [
       'NAME',
       'ROLE',
+      'RANK',
       'STATE',
       'HEALTH',
       'SCORE',
@@ -87,15 +90,16 @@ const membersTable = (members: readonly MemberRow[], page: Status): string =>
     members.map((each) => [
       each.name,
       each.role,
+      each.rank ?? null,
       stateText(each),
       ...healthCells(each),
       each.name === page.election.leader?.name ? 'yes' : '',
       each.zone,
       each.release ? `${each.version}+${shortId(each.release)}` : (each.version ?? null),
       ageOf(each.lastSeenMs ?? null),
-      urlText(each, page),
+      urlText(each),
     ]),
-    ['STATUS URL', 'LAST SEEN', 'HEALTH', 'VERSION'],
+    ['STATUS URL', 'LAST SEEN', 'HEALTH', 'VERSION', 'RANK'],
   );
 
 export function quorumText({ election, degradedReason }: Status): string {
@@ -131,6 +135,13 @@ function backupText({ snapshot, ageMs, isFromFuture }: NonNullable<Status['backu
     ? `of unknown age, dated ${spanOf(ageMs)} ahead`
     : `${spanOf(ageMs)} old`;
   return `${age}, snapshot ${snapshot}`;
+}
+
+const locksShownMax = 10;
+
+function lockText({ name, node, since, heldUntil, fence }: Lock): string {
+  const how = heldUntil === null ? `since ${since}` : `ended, and is kept until ${heldUntil}`;
+  return `${name}: through ${node}, ${how}; fence ${fence}`;
 }
 
 /** Agents of release 0.1.0 leave some of the fields out. */
@@ -172,6 +183,10 @@ function statusText(page: Status): string {
     if (moving) lines.push(['balance', moving]);
     lines.push(['store', storeText(replication)]);
   }
+  for (const lock of page.locks?.slice(0, locksShownMax) ?? [])
+    lines.push(['lock', lockText(lock)]);
+  const locksLeft = (page.locks?.length ?? 0) - locksShownMax;
+  if (locksLeft > 0) lines.push(['lock', `and ${locksLeft} more, which --json lists`]);
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
   for (const { name, chain } of page.members)
     if (chain) {
@@ -197,13 +212,9 @@ function statusText(page: Status): string {
   return `${incidentsText(page.incidents)}${told}\n${fieldsText(details, 9)}\n${members}`;
 }
 
-/** A loopback address means the leader's own machine, which need not be this one. */
-const whereText = ({ name, statusUrl }: NonNullable<Leadership['leader']>, acting: boolean) =>
-  !acting && isLoopbackUrl(statusUrl) ? ` on ${name} itself` : '';
-
 const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
-  `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}${whereText(leader, acting)}` : ''}\n`;
+  `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}` : ''}\n`;
 
 /** JSON, which passes no client, keeps the reason's code. People get the incident. */
 async function leaderlessText(client: Client | null, { reason }: Leadership): Promise<string> {
@@ -214,23 +225,57 @@ async function leaderlessText(client: Client | null, { reason }: Leadership): Pr
     : `nobody leads: ${degradedReasonText(reason ?? 'unknown')}`;
 }
 
+async function statusOf({ client, options }: Context): Promise<Status> {
+  const { node, check } = options as { node?: string; check?: true };
+  const page = await client.getStatus({ node }, check && { timeoutMs: checkMsMax });
+  // Releases before 0.7 ignore the parameter.
+  if (node === undefined || page.node.name === node) return page;
+  throw new ExitError(
+    'not built',
+    `${page.node.name} runs ${page.node.version}, which can't ask ${node}`,
+  );
+}
+
+function printCheck(check: Check, io: Io, json: boolean): number {
+  io.out(json ? `${JSON.stringify(check)}\n` : checkLine(check));
+  return checkCodes[check.state];
+}
+
+async function status(context: Context): Promise<void> {
+  const page = await statusOf(context);
+  const { io, json, options } = context;
+  if (options.check) context.exit(printCheck(checkOf(page), io, json));
+  else context.print(page, () => statusText(page));
+}
+
+const reportFailedCheck: ReportError = (thrown, io, { check, json }) =>
+  check ? printCheck(failedCheck(thrown), io, json === true) : null;
+
 export function addStatusCommands(program: Command, act: Act): void {
   program
     .command('status')
     .description('show the leader, members, log and pins as this agent sees them')
-    .action(act(printing(({ client }) => client.getStatus(), statusText)));
+    .option(...nodeFlags)
+    .addOption(
+      new Option(
+        '--check',
+        'print one line, and exit with 0 (fine), 1 (warning), 2 (critical) or 3 (unknown)',
+      ).conflicts('watch'),
+    )
+    .action(act(status, reportFailedCheck));
   program
     .command('members')
     .alias('nodes')
-    .description('list members with role, state and, if it fits, API URL')
+    .description('list members with role, rank, state and, if it fits, API URL')
+    .option(...nodeFlags)
     .action(
-      act(async ({ client, print }) => {
-        const page = await client.getStatus();
+      act(async (context) => {
+        const page = await statusOf(context);
         const { members, departed = [] } = page;
         const more = { departed: true, lastSeenMs: null, statusUrl: null } as const;
         const gone = departed.map((each) => ({ ...each, ...more }));
         const all = [...members, ...gone];
-        print(all, () => membersTable(all, page));
+        context.print(all, () => membersTable(all, page));
       }),
     );
   program

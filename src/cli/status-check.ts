@@ -1,0 +1,36 @@
+/** `status --check`: one line and an exit code, as Nagios and its successors expect of a check. */
+import { errorText } from '../base/error.ts';
+import { plural } from '../base/words.ts';
+import type { Status } from '../client/index.ts';
+import { degradedReasonText } from '../wording/health-text.ts';
+import { explained } from './client/failure.ts';
+import { clean } from './table.ts';
+
+export const checkCodes = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 } as const;
+
+export interface Check {
+  readonly state: keyof typeof checkCodes;
+  readonly text: string;
+}
+
+export const failedCheck = (thrown: unknown): Check => ({
+  state: 'UNKNOWN',
+  text: errorText(explained(thrown)),
+});
+
+export function checkOf({ incidents, degradedReason, election, counts }: Status): Check {
+  if (incidents === undefined)
+    return { state: 'UNKNOWN', text: 'an agent before release 0.3 reports no incidents' };
+  const [worst, ...others] = incidents.filter(({ severity }) => severity !== 'info');
+  const isCritical = worst?.severity === 'critical' || degradedReason === 'no-quorum';
+  const state = isCritical ? 'CRITICAL' : 'WARNING';
+  const more = others.length === 0 ? '' : ` (and ${plural(others.length, 'more incident')})`;
+  if (worst !== undefined) return { state, text: `${worst.text}${more}` };
+  if (degradedReason !== null) return { state, text: degradedReasonText(degradedReason) };
+  const healthy = `${counts.healthy} of ${plural(counts.total, 'member')} healthy`;
+  return { state: 'OK', text: `${election.leader?.name} leads; ${healthy}` };
+}
+
+/** Nagios takes whatever follows a bar for performance data. */
+export const checkLine = ({ state, text }: Check): string =>
+  `BELLWETHER ${state}: ${clean(text.replace(/\s+/g, ' ')).replaceAll('|', '/')}\n`;
