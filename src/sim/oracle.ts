@@ -122,6 +122,14 @@ export function createOracle(): Oracle {
     return done(index, index);
   }
 
+  function remove(index: LogIndex, command: CommandOf<'index.rm'>): Opinion {
+    const { index: type, key, expectedVersion } = command;
+    const version = versionOf(oracleKeyOf(type, key));
+    if (version === 0 || (expectedVersion ?? version) !== version) return 'refused';
+    note(rows, oracleKeyOf(type, key), { index, value: 0 });
+    return done(index, null);
+  }
+
   /** Applies an allocation of the simulated planner, which never relies on a copy. */
   function allocate(index: LogIndex, command: CommandOf<'allocation.set'>): CommandResult {
     const { cid, peers, expectedVersion } = command;
@@ -148,6 +156,8 @@ export function createOracle(): Oracle {
     switch (command.type) {
       case 'index.put':
         return put(index, command);
+      case 'index.rm':
+        return remove(index, command);
       case 'pin.put': {
         const { cid, min } = command;
         const { peers, version } = pinOf(cid) ?? { peers: [], version: 0 };

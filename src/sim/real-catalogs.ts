@@ -102,7 +102,7 @@ function difference(replica: Replica, oracle: Oracle): string | null {
   const untilMs = pause === null ? null : (pause.expiresAtMs ?? Number.POSITIVE_INFINITY);
   if (untilMs !== pausedUntilMs) return `paused until ${untilMs}, not ${pausedUntilMs}`;
   for (const row of oracle.keys()) {
-    const [type = '', key = ''] = row.split('/');
+    const [type = '', key = ''] = row.split(/\/(.*)/s);
     const version = versionOf(replica, type, key);
     const wanted = oracle.versionAt(row, replica.index);
     if (version !== wanted) return `${row} is at version ${version}, not ${wanted}`;

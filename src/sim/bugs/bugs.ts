@@ -4,9 +4,11 @@
  * scenario, which shows that the checks work. Every `find` text must occur exactly once, so that a
  * source change that invalidates a bug is noticed.
  */
+
 import { atomicityBugs } from './durability.ts';
 import { identityBugs } from './identity.ts';
 import { leadershipBugs } from './leadership.ts';
+import { lockBugs } from './locks.ts';
 import { operationBugs } from './operations.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import { predictionBugs } from './predictions.ts';
@@ -18,6 +20,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...operationBugs,
   ...identityBugs,
   ...predictionBugs,
+  ...lockBugs,
   ...replicationBugs,
 ];
 

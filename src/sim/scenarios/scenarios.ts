@@ -3,6 +3,7 @@
  * with all of them. A scenario that depends on who campaigns first is tried with several seeds, and
  * must play out at least once.
  */
+
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { createSimClient } from '../client.ts';
@@ -14,6 +15,7 @@ import { backupScenarios } from './backup.ts';
 import { ballotScenarios } from './ballot.ts';
 import { certificateScenarios } from './certificate.ts';
 import { lessonScenarios } from './lesson.ts';
+import { lockScenarios } from './lock.ts';
 import { operationScenarios } from './operation.ts';
 import { predictionScenarios } from './prediction.ts';
 import { roleScenarios } from './role.ts';
@@ -231,6 +233,7 @@ export const scenarios: readonly Scenario[] = [
   ...lessonScenarios,
   ...slowLinkScenarios,
   ...predictionScenarios,
+  ...lockScenarios,
 ];
 
 function runScenario({ name, play }: Scenario): ScenarioResult {
