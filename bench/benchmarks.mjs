@@ -4,6 +4,7 @@ export const benchmarks = {
   writes: { folder: 'consensus', smallest: '--seconds 1' },
   failover: { folder: 'consensus', smallest: '' },
   cost: { folder: 'consensus', smallest: '--count 5 --seconds 1' },
+  locks: { folder: 'consensus', smallest: '--count 5 --seconds 1' },
   idle: { folder: 'members', smallest: '--seconds 1' },
   replication: { folder: 'content', smallest: '' },
   'data-path': { folder: 'content', smallest: '--count 100 --only small --no-peer' },

@@ -32,6 +32,7 @@ const profiles: Readonly<Record<string, Round['lossy']>> = {
   distant: null,
   fleet: null,
   rest: null,
+  locks: null,
   // The clients alone, on a sound network.
   calm: { loss: 0, ms: 0, jitterMs: 0 },
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
@@ -106,7 +107,8 @@ function build(bug: ProductBug, dir: string): string {
 
 let child: ReturnType<typeof spawn> | null = null;
 
-function scriptOf({ fleet, isContent }: Round): string {
+function scriptOf({ fleet, isContent, hasLocks }: Round): string {
+  if (hasLocks) return 'lock-round.ts';
   if (fleet !== undefined) return 'fleet/round.ts';
   return isContent ? 'content-round.ts' : 'round.ts';
 }
@@ -165,6 +167,7 @@ type Kind = Pick<
   | 'fleet'
   | 'predictions'
   | 'rests'
+  | 'hasLocks'
 >;
 
 interface Wanted {
@@ -309,6 +312,7 @@ async function main(): Promise<number> {
       hasDrains: profile === 'drains',
       isDistant: profile === 'distant',
       rests: profile === 'rest',
+      hasLocks: profile === 'locks',
       predictions: numberOf(
         'predictions',
         given.predictions,

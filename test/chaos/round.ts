@@ -44,6 +44,8 @@ export interface Round {
   readonly predictions?: number;
   /** Three nodes rest without clients, and a prediction is carried out under each lasting fault. */
   readonly rests?: boolean;
+  /** The round of lock-round.ts runs instead. */
+  readonly hasLocks?: boolean;
   /** The faults to try, and where; null: by the seed. */
   readonly directed: Directed | null;
   /** A network that is bad all the time instead of faults that come and go. */
