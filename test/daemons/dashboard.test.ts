@@ -202,6 +202,24 @@ test('Nodes explains the election, answers what-if, and drains', async () => {
   await sees('worker-2 is back in service');
 });
 
+test('Nodes filters and sorts, and the pages show other members and who led', async () => {
+  await open('Nodes');
+  const names = () => page.locator('.fleet td[data-heading="Name"] a').allTextContents();
+  await page.getByLabel('Filter by name').fill('worker');
+  await expect.poll(names).toEqual(['worker-1', 'worker-2']);
+  await press('Name');
+  await press('Name');
+  await expect.poll(names).toEqual(['worker-2', 'worker-1']);
+  await follow('worker-2');
+  await follow('Its events');
+  await sees('Events of worker-2');
+  await page.getByRole('searchbox').fill('started');
+  await sees(/worker-2.* started/);
+  await open('Cluster');
+  await page.getByRole('img', { name: /^Leaders: master-/ }).waitFor();
+  await checkLooks(page, 'leaders');
+});
+
 test('Settings refuses a wrong value with the reason, and changes a cluster-wide one', async () => {
   await open('Settings');
   await page.getByRole('button', { name: 'Change timing.voterGraceMs' }).waitFor();

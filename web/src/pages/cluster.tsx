@@ -17,6 +17,8 @@ import { get, send, storedToken, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { Leaders } from '../parts/leaders.tsx';
+import { MemberChoice } from '../parts/member-choice.tsx';
 import { Secret } from '../parts/secret.tsx';
 import { linkTo, onSubmit } from '../route.ts';
 import { type PageProps, whyNoChanges } from './page.ts';
@@ -61,6 +63,7 @@ function Arrival({ status, made }: Props & { made: Invitation }): VNode {
   const { usedBy, state } = tokens.find(({ id }) => id === made.id) ?? {};
   if (state === 'expired')
     return <p class="notice warn">The command expired unused. Make another.</p>;
+  if (state === 'revoked') return <p class="notice warn">The token was revoked. Make another.</p>;
   const member = status.members.find(({ name, peerId }) => name === usedBy || peerId === usedBy);
   if (member?.state === 'alive')
     return (
@@ -236,10 +239,12 @@ interface Audit {
 }
 
 /** The log is read from its oldest entry, and afterwards only what is new. */
-async function loadAudit(known: Audit | null): Promise<Audit> {
+async function loadAudit(known: Audit | null, node: string | undefined): Promise<Audit> {
   let all = known ?? { entries: [], next: 0 };
   for (;;) {
-    const page = await get<Audit>(urlOf(['v1', 'audit'], { after: all.next, limit: auditPage }));
+    const page = await get<Audit>(
+      urlOf(['v1', 'audit'], { after: all.next, limit: auditPage, node }),
+    );
     all = { entries: [...all.entries, ...page.entries].slice(-auditShown), next: page.next };
     if (page.entries.length < auditPage) return all;
   }
@@ -250,9 +255,12 @@ function outcomeOf({ status }: AuditEntry): VNode {
   return <Badge tone={tone}>{outcomeText(status)}</Badge>;
 }
 
-const AuditLog = ({ status }: Props): VNode => (
-  <Card title={`The last changes through ${status.node.name}`}>
-    <Loaded live={usePolled('audit', 3000, loadAudit)}>
+const AuditLog = ({ status, node }: Props & { node: string | undefined }): VNode => (
+  <Card
+    title={`The last changes through ${node ?? status.node.name}`}
+    aside={<MemberChoice status={status} page="cluster" node={node} />}
+  >
+    <Loaded live={usePolled<Audit>(`audit ${node}`, 3000, (known) => loadAudit(known, node))}>
       {({ entries }) => (
         <Table
           rows={entries.toReversed()}
@@ -275,10 +283,11 @@ const AuditLog = ({ status }: Props): VNode => (
   </Card>
 );
 
-export const Cluster = ({ status }: PageProps): VNode => (
+export const Cluster = ({ status, params }: PageProps): VNode => (
   <>
     <AddMachine status={status} />
     <Pause status={status} />
+    <Leaders />
     {storedToken() === null ? (
       <form class="card sign-in" onSubmit={onSubmit(keepToken)}>
         <h2>API tokens and the audit log need an admin token</h2>
@@ -288,7 +297,7 @@ export const Cluster = ({ status }: PageProps): VNode => (
     ) : (
       <>
         <Tokens status={status} />
-        <AuditLog status={status} />
+        <AuditLog status={status} node={params.node} />
       </>
     )}
   </>

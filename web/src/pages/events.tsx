@@ -1,9 +1,11 @@
-/** This node's events as a timeline, a page at a time, with a filter. */
+/** A node's events as a timeline, a page at a time, with a filter. */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { type AnyEvent, eventText, isRoutine } from '../../../src/wording/event-text.ts';
 import { count } from '../format.ts';
 import { Card, Loaded } from '../parts/layout.tsx';
+import { MemberChoice } from '../parts/member-choice.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import type { PageProps } from './page.ts';
 
@@ -18,8 +20,8 @@ interface View {
   readonly fromSeq: number | null;
 }
 
-export function Events({ status }: PageProps): VNode {
-  const live = useEvents(eventsMax, status);
+export function Events({ status, params: { node } }: PageProps): VNode {
+  const live = useEvents(eventsMax, status, node);
   const [view, setView] = useState<View>({
     filter: '',
     onlyProblems: false,
@@ -42,7 +44,10 @@ export function Events({ status }: PageProps): VNode {
   const older = newestFirst[start + pageSize];
   const newer = start > pageSize ? newestFirst[start - pageSize] : undefined;
   return (
-    <Card title={`Events of ${status.node.name}`}>
+    <Card
+      title={`Events of ${node ?? status.node.name}`}
+      aside={<MemberChoice status={status} page="events" node={node} />}
+    >
       <div class="filters">
         <label class="wide">
           Filter{' '}

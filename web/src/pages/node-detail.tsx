@@ -1,6 +1,5 @@
 /** One member: its score with the reasons, its machine, its history, and what can be done to it. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/status/status-document.ts';
@@ -10,28 +9,15 @@ import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Chart } from '../parts/chart.tsx';
+import { useSpan } from '../parts/history.tsx';
 import { Badge, Card, Empty, Facts, Loaded, Meter } from '../parts/layout.tsx';
-import { DaemonStates, MemberState } from '../parts/member-state.tsx';
+import { addressOf, DaemonStates, MemberState, usage } from '../parts/member-state.tsx';
 import { DashboardLink } from '../parts/other-dashboards.tsx';
 import { goTo, linkTo } from '../route.ts';
 import { whyNoChanges } from './page.ts';
 import { WhyNot } from './why-not.tsx';
 
-const hourMs = 3_600_000;
-const spans = {
-  '1 hour': hourMs,
-  '24 hours': 24 * hourMs,
-  '7 days': 168 * hourMs,
-  '90 days': 2160 * hourMs,
-};
-
 const percent = (value: number): string => `${Math.round(value)}%`;
-const usage = (value: number | null | undefined): VNode => (
-  <Meter
-    percent={value}
-    tone={(value ?? 0) >= 90 ? 'bad' : (value ?? 0) >= 80 ? 'warn' : 'accent'}
-  />
-);
 
 function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNode {
   const { name, role, draining } = member;
@@ -164,15 +150,10 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
   const member = status.members.find((each) => each.name === name);
   const detail = useLive<MemberDetail>(member ? urlOf(['v1', 'members', name]) : null);
   const drain = useLive<DrainState>(member?.draining ? urlOf(['v1', 'drains', name]) : null).data;
-  const [spanMs, setSpan] = useState(hourMs);
+  const [spanMs, spanButtons] = useSpan();
   if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
   const blocked = whyNoChanges(status);
   const chart = { node: name, spanMs, max: 100, format: percent };
-  const spanButtons = Object.entries(spans).map(([label, ms]) => (
-    <button key={label} type="button" aria-pressed={ms === spanMs} onClick={() => setSpan(ms)}>
-      {label}
-    </button>
-  ));
   return (
     <>
       <Card
@@ -180,6 +161,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
         aside={
           <>
             <a href={linkTo('files', { view: 'copies', node: name })}>Its pins</a>
+            <a href={linkTo('events', { node: name })}>Its events</a>
             {blocked !== null ? (
               <span class="muted">No actions: {blocked}.</span>
             ) : (
@@ -207,7 +189,10 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
           of={{
             State: <MemberState member={member} />,
             Role: member.role,
+            Rank: member.rank,
             Zone: member.zone,
+            Address: <span class="address">{addressOf(member.addresses)}</span>,
+            Engine: member.engine,
             Version: member.version,
             Daemons: <DaemonStates member={member} />,
             Dashboard: name === status.node.name ? 'this one' : <DashboardLink member={member} />,

@@ -1,12 +1,14 @@
 /** All members with what they store and run, or one of them in detail. */
+
 import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import type { NodeUsage } from '../../../src/client/generated/types.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { rebalanceText } from '../../../src/wording/rebalance-text.ts';
-import { count, duration, size, unknown } from '../format.ts';
-import { Badge, Card, Meter, Table } from '../parts/layout.tsx';
-import { DaemonStates, MemberState, toneOf } from '../parts/member-state.tsx';
+import { count, duration, plural, size, unknown } from '../format.ts';
+import { Badge, Card, type Order, Table } from '../parts/layout.tsx';
+import { addressOf, DaemonStates, MemberState, stateOf, usage } from '../parts/member-state.tsx';
 import { linkTo } from '../route.ts';
 import { NodeDetail } from './node-detail.tsx';
 import { type PageProps, useUsage } from './page.ts';
@@ -21,37 +23,46 @@ function balanceText({ replication }: StatusPage): string {
   return rebalanceText(rebalance) ?? (rebalance.state === 'off' ? 'off' : 'nothing to move');
 }
 
-/** A mesh address as `host:port`; loopback only if there is no other. */
-function addressOf(addresses: readonly string[]): string | null {
-  const outer = addresses.find((address) => !/^\/ip[46]\/(127\.|::1\/)/.test(address));
-  const [, kind, host, , port] = (outer ?? addresses[0])?.split('/') ?? [];
-  return host === undefined ? null : `${kind === 'ip6' ? `[${host}]` : host}:${port}`;
-}
-
-function Stored({ usage }: { usage: NodeUsage | undefined }): VNode {
-  const { bytesStored = null, bytesFree = null } = usage ?? {};
-  if (bytesStored === null || bytesFree === null) return <>{unknown}</>;
-  const percent = (100 * bytesStored) / Math.max(1, bytesStored + bytesFree);
-  return (
-    <Meter percent={percent} tone={percent >= 90 ? 'bad' : 'accent'} text={size(bytesStored)} />
-  );
-}
-
 function Free({ usage }: { usage: NodeUsage | undefined }): VNode {
   const fullInMs = usage?.fullInMs ?? Number.POSITIVE_INFINITY;
   return (
     <>
       {size(usage?.bytesFree)}
       {fullInMs < fullInMsMax && (
-        <div class="muted">{fullInMs === 0 ? 'full' : `full in ${duration(fullInMs)}`}</div>
+        <span class="muted">, {fullInMs === 0 ? 'full' : `full in ${duration(fullInMs)}`}</span>
       )}
     </>
   );
 }
 
+type Figure = string | number | null | undefined;
+
+/** Unknown figures come last in both directions. */
+function compare(a: Figure, b: Figure, direction: number): number {
+  const [isUnknown, isOtherUnknown] = [a, b].map((one) => one === null || one === undefined);
+  if (isUnknown || isOtherUnknown) return Number(isUnknown) - Number(isOtherUnknown);
+  if (typeof a === 'number' && typeof b === 'number') return direction * (a - b);
+  return direction * String(a).localeCompare(String(b), 'en', { numeric: true });
+}
+
+function matches(member: MemberRow, filter: string): boolean {
+  const { name, role, zone, version, engine, state, draining, addresses, daemonStates } = member;
+  const words = [name, role, zone, version, engine, state, stateOf(member), addressOf(addresses)];
+  const text = [...words, draining && 'draining', ...Object.entries(daemonStates ?? {}).flat()]
+    .filter(Boolean)
+    .join(' ')
+    .toLowerCase();
+  return filter
+    .toLowerCase()
+    .split(' ')
+    .every((word) => text.includes(word));
+}
+
 function Fleet({ status }: { status: StatusPage }): VNode {
   const live = useUsage();
-  const usages = new Map(live.data?.nodes.map((usage) => [usage.peerId, usage]));
+  const [filter, setFilter] = useState('');
+  const [order, setOrder] = useState<Order>({ heading: 'Rank', isDescending: true });
+  const usages = new Map(live.data?.nodes.map((one) => [one.peerId, one]));
   // The usage is renewed less often than the member's state.
   const currentOf = (member: MemberRow): NodeUsage | undefined =>
     isDown(member) ? undefined : usages.get(member.peerId);
@@ -60,59 +71,79 @@ function Fleet({ status }: { status: StatusPage }): VNode {
     if (name === leader?.name) return <Badge tone="accent">leader</Badge>;
     return <span class="muted">{voters.some((one) => one.name === name) && 'voter'}</span>;
   };
+  const scoreOf = (member: MemberRow): number | null => (isDown(member) ? null : member.score);
+  const figures: Readonly<Record<string, (member: MemberRow) => Figure>> = {
+    Name: ({ name }) => name,
+    Role: ({ role }) => role,
+    Rank: ({ rank }) => rank,
+    State: stateOf,
+    Score: scoreOf,
+    CPU: (member) => member.usage?.cpuPercent,
+    Memory: (member) => member.usage?.memoryPercent,
+    Disk: (member) => member.usage?.diskPercent,
+    Pins: ({ peerId }) => usages.get(peerId)?.pins,
+    Stored: (member) => currentOf(member)?.bytesStored,
+    Free: (member) => currentOf(member)?.bytesFree,
+  };
+  const figureOf = figures[order.heading] ?? (() => null);
+  const rows = status.members
+    .filter((member) => matches(member, filter))
+    .sort((a, b) => compare(figureOf(a), figureOf(b), order.isDescending ? -1 : 1));
   return (
     <Card title="Members" aside={<a href={linkTo('cluster')}>Add a machine</a>}>
-      <Table
-        rows={status.members}
-        keyOf={({ peerId }) => peerId}
-        columns={{
-          Name: ({ name, zone, version, addresses }) => (
-            <>
-              <a href={linkTo('nodes', { name })}>{name}</a>
-              <div class="muted">
-                {[zone !== 'default' && zone, version].filter(Boolean).join(' · ')}
-              </div>
-              <div class="muted address">{addressOf(addresses)}</div>
-            </>
-          ),
-          Role: (member) => (
-            <span class="badges">
-              {member.role} {partOf(member)}
-            </span>
-          ),
-          State: (member) => (
-            <>
-              <MemberState member={member} />
-              {member.state !== 'alive' && member.lastSeenMs !== null && (
-                <div class="muted">seen {duration(member.lastSeenMs)} ago</div>
-              )}
-            </>
-          ),
-          Score: (member) => (
-            <Meter
-              percent={isDown(member) ? null : member.score}
-              tone={toneOf(member)}
-              text={String(member.score)}
-            />
-          ),
-          Pins: ({ name, peerId }) => {
-            const usage = usages.get(peerId);
-            if (usage === undefined) return unknown;
-            return (
-              <a href={linkTo('files', { view: 'copies', node: name })}>{count(usage.pins)}</a>
-            );
-          },
-          Stored: (member) => (
-            <>
-              <Stored usage={currentOf(member)} />
-              {member.engine && <div class="muted">engine {member.engine}</div>}
-            </>
-          ),
-          Free: (member) => <Free usage={currentOf(member)} />,
-          Daemons: (member) => <DaemonStates member={member} />,
-        }}
-      />
-      <p class="muted">Rebalancing: {balanceText(status)}.</p>
+      <div class="filters">
+        <label class="wide">
+          Filter by name, role, zone, version or state
+          <input type="search" onInput={({ currentTarget }) => setFilter(currentTarget.value)} />
+        </label>
+      </div>
+      <div class="fleet">
+        <Table
+          isCompact
+          rows={rows}
+          keyOf={({ peerId }) => peerId}
+          empty="No member matches the filter."
+          sorting={{ headings: Object.keys(figures), order, onChange: setOrder }}
+          columns={{
+            Name: ({ name, zone }) => (
+              <>
+                <a href={linkTo('nodes', { name })}>{name}</a>{' '}
+                {zone !== 'default' && <span class="muted">{zone}</span>}
+              </>
+            ),
+            Role: (member) => (
+              <span class="badges">
+                {member.role} {partOf(member)}
+              </span>
+            ),
+            Rank: ({ rank }) => rank ?? unknown,
+            State: (member) => (
+              <span class="badges">
+                <MemberState member={member} />
+                {member.state !== 'alive' && member.lastSeenMs !== null && (
+                  <span class="muted">{duration(member.lastSeenMs)}</span>
+                )}
+              </span>
+            ),
+            Score: (member) => count(scoreOf(member)),
+            CPU: (member) => usage(member.usage?.cpuPercent),
+            Memory: (member) => usage(member.usage?.memoryPercent),
+            Disk: (member) => usage(member.usage?.diskPercent),
+            Pins: ({ name, peerId }) => {
+              const pins = usages.get(peerId)?.pins;
+              if (pins === undefined) return unknown;
+              return <a href={linkTo('files', { view: 'copies', node: name })}>{count(pins)}</a>;
+            },
+            Stored: (member) => size(currentOf(member)?.bytesStored),
+            Free: (member) => <Free usage={currentOf(member)} />,
+            Daemons: (member) => <DaemonStates member={member} isBrief />,
+          }}
+        />
+      </div>
+      <p class="muted">
+        {rows.length} of {plural(status.members.length, 'member')}. Rebalancing:{' '}
+        {balanceText(status)}.
+      </p>
       {live.error !== null && live.error.status !== 0 && (
         <p class="notice warn">Pins and bytes are not current: {live.error.message}.</p>
       )}

@@ -1,12 +1,13 @@
 /** A chart of one metric from the agent's history. */
-import type { VNode } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
-import uPlot from 'uplot';
-import { get, urlOf } from '../api.ts';
-import { usePolled } from '../live.ts';
-import { Empty, Loaded } from './layout.tsx';
 
-type Points = readonly (readonly [number, number])[];
+import type { VNode } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import uPlot from 'uplot';
+import type { History } from '../../../src/client/generated/types.ts';
+import { moment } from '../format.ts';
+import { usePolled } from '../live.ts';
+import { loadHistory } from './history.tsx';
+import { Empty, Loaded } from './layout.tsx';
 
 export interface ChartProps {
   readonly title: string;
@@ -20,22 +21,22 @@ export interface ChartProps {
 
 const height = 130;
 
-/** A pause much longer than the usual step becomes a gap, not a line. */
-function seriesOf(points: Points): uPlot.AlignedData {
-  const steps = points.slice(1).map(([atMs], i) => atMs - (points[i]?.[0] ?? 0));
-  const usual = steps.toSorted((a, b) => a - b)[steps.length >> 1] ?? 0;
-  const all = points.flatMap(([atMs, value], i): [number, number | null][] =>
-    (steps[i] ?? 0) > usual * 3
-      ? [
-          [atMs, value],
-          [atMs + usual, null],
-        ]
-      : [[atMs, value]],
-  );
-  return [all.map(([atMs]) => atMs / 1000), all.map(([, value]) => value)];
+/** A point for each step of the whole range, so that a step without samples is a gap. */
+function seriesOf({ points, from, to, step }: History): uPlot.AlignedData {
+  const values = new Map(points.map(([atMs = 0, value]) => [Math.floor(atMs / step), value]));
+  const first = Math.floor(from / step);
+  const steps = Array.from({ length: Math.floor(to / step) - first + 1 }, (_, at) => first + at);
+  return [steps.map((at) => (at * step) / 1000), steps.map((at) => values.get(at) ?? null)];
 }
 
-function Plot({ points, format, max, title }: ChartProps & { points: Points }): VNode {
+/** A line needs two points, so one between two gaps is drawn as a dot. */
+const lonePoints = ({ data: [, values = []] }: uPlot): number[] =>
+  [...values.keys()].filter(
+    (at) => values[at] !== null && (values[at - 1] ?? values[at + 1] ?? null) === null,
+  );
+
+function Plot({ history, format, max, title }: ChartProps & { history: History }): VNode {
+  const [pointedAt, setPointedAt] = useState('');
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   useEffect(() => {
@@ -79,13 +80,22 @@ function Plot({ points, format, max, title }: ChartProps & { points: Points }): 
             values: (_, ticks) => ticks.map(format),
           },
         ],
-        series: [{}, { stroke: colour('accent-color'), fill: colour('outline-color'), width: 2 }],
+        series: [
+          {},
+          {
+            stroke: colour('accent-color'),
+            fill: colour('outline-color'),
+            width: 2,
+            points: { show: false, filter: lonePoints },
+          },
+        ],
         hooks: {
           setCursor: [
             ({ cursor: { idx }, data: [times, values] }) => {
               const value = values?.[idx ?? -1];
-              const at = new Date((times[idx ?? -1] ?? 0) * 1000).toLocaleString();
-              element.title = typeof value === 'number' ? `${at}: ${format(value)}` : '';
+              const at = moment((times[idx ?? -1] ?? 0) * 1000);
+              const text = value === null ? 'no data' : format(value ?? 0);
+              setPointedAt(value === undefined ? '' : `${at}: ${text}`);
             },
           ],
         },
@@ -108,33 +118,31 @@ function Plot({ points, format, max, title }: ChartProps & { points: Points }): 
       made.destroy();
     };
   }, []);
-  useEffect(() => plot.current?.setData(seriesOf(points)), [points]);
-  const values = points.map(([, value]) => value);
+  useEffect(() => plot.current?.setData(seriesOf(history)), [history]);
+  const values = history.points.map(([, value = 0]) => value);
   const range = `between ${format(Math.min(...values))} and ${format(Math.max(...values))}`;
-  return <div ref={box} class="plot" role="img" aria-label={`${title}: ${range}`} />;
-}
-
-/** A young history fills few steps of a long span, so it is asked for again from its start. */
-async function loadPoints({ metric, node, spanMs }: ChartProps): Promise<{ points: Points }> {
-  const since = (from: number) =>
-    get<{ points: Points }>(urlOf(['v1', 'history'], { metric, node, from }));
-  const answer = await since(Date.now() - spanMs);
-  const [firstMs = 0] = answer.points[0] ?? [];
-  return firstMs > Date.now() - spanMs / 10 ? since(firstMs) : answer;
+  return (
+    <>
+      <span class="reading">{pointedAt}</span>
+      <div ref={box} class="plot" role="img" aria-label={`${title}: ${range}`} />
+    </>
+  );
 }
 
 export function Chart(props: ChartProps): VNode {
   const { title, metric, node, spanMs } = props;
-  const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () => loadPoints(props));
+  const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () =>
+    loadHistory(metric, spanMs, node),
+  );
   return (
     <figure class="chart">
       <figcaption>{title}</figcaption>
       <Loaded live={live}>
-        {({ points }) =>
-          points.length < 2 ? (
+        {(history) =>
+          history.points.length === 0 ? (
             <Empty>Not enough history yet.</Empty>
           ) : (
-            <Plot {...props} points={points} />
+            <Plot {...props} history={history} />
           )
         }
       </Loaded>

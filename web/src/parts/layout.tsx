@@ -87,7 +87,35 @@ export function Meter(props: {
   );
 }
 
+export interface Order {
+  readonly heading: string;
+  readonly isDescending: boolean;
+}
+
+interface Sorting {
+  /** Those by which the rows can be sorted. */
+  readonly headings: readonly string[];
+  readonly order: Order;
+  readonly onChange: (order: Order) => void;
+}
+
+function Heading({ heading, sorting }: { heading: string; sorting: Sorting | undefined }): VNode {
+  if (!sorting?.headings.includes(heading)) return <th scope="col">{heading}</th>;
+  const { order, onChange } = sorting;
+  const isChosen = order.heading === heading;
+  const direction = order.isDescending ? 'descending' : 'ascending';
+  const sort = (): void => onChange({ heading, isDescending: isChosen && !order.isDescending });
+  return (
+    <th scope="col" aria-sort={isChosen ? direction : undefined}>
+      <button type="button" onClick={sort}>
+        {heading}
+      </button>
+    </th>
+  );
+}
+
 interface TableProps<Row> {
+  readonly sorting?: Sorting;
   readonly rows: readonly Row[];
   readonly keyOf: (row: Row) => string;
   readonly columns: Readonly<Record<string, (row: Row) => ComponentChildren>>;
@@ -97,16 +125,15 @@ interface TableProps<Row> {
 }
 
 /** On a narrow screen each row becomes a list, so each cell carries its heading. */
-export function Table<Row>({ rows, keyOf, columns, empty, isCompact }: TableProps<Row>): VNode {
+export function Table<Row>(props: TableProps<Row>): VNode {
+  const { rows, keyOf, columns, empty, isCompact, sorting } = props;
   if (rows.length === 0) return <Empty>{empty}</Empty>;
   return (
     <table class={isCompact ? 'compact' : undefined}>
       <thead>
         <tr>
           {Object.keys(columns).map((heading) => (
-            <th key={heading} scope="col">
-              {heading}
-            </th>
+            <Heading key={heading} heading={heading} sorting={sorting} />
           ))}
         </tr>
       </thead>

@@ -1,4 +1,4 @@
-/** This node's latest events, newest first, each with its cause. */
+/** A node's latest events, newest first, each with its cause. */
 import type { VNode } from 'preact';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { type AnyEvent, type EventNames, eventText } from '../../../src/wording/event-text.ts';
@@ -13,18 +13,22 @@ interface EventPage extends EventNames {
   readonly restarted: boolean;
 }
 
-/** Loads the last `limit` events once, and then only the new ones. */
-export const useEvents = (limit: number, { node, members }: StatusPage): Live<EventPage> =>
-  usePolled<EventPage>(`events ${limit}`, 1500, async (known) => {
+/** Loads the last `limit` events once, and then only the new ones. `asked` is another member. */
+export const useEvents = (
+  limit: number,
+  { node, members }: StatusPage,
+  asked?: string,
+): Live<EventPage> =>
+  usePolled<EventPage>(`events ${limit} ${asked}`, 1500, async (known) => {
     const page = await get<EventPage>(
-      urlOf(['v1', 'events'], { last: limit, after: known?.next, limit }),
+      urlOf(['v1', 'events'], { last: limit, after: known?.next, limit, node: asked }),
     );
     const earlier = known === null || page.restarted ? [] : known.events;
     const given = Object.entries({ ...known?.names, ...page.names }).slice(-2 * limit);
     // An agent that is busy or stopping answers without names.
     const names = [...members.map(({ peerId, name }) => [peerId, name]), ...given];
     const events = [...earlier, ...page.events].slice(-limit);
-    return { node: node.name, ...page, events, names: Object.fromEntries(names) };
+    return { node: asked ?? node.name, ...page, events, names: Object.fromEntries(names) };
   });
 
 export function Timeline({
