@@ -4,7 +4,7 @@ import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { ProblemError } from '../base/problem-error.ts';
 import { spanOf } from '../base/words.ts';
-import { checkScope, type Rights } from '../node/access/api.ts';
+import { beyondName, checkScope, type Rights } from '../node/access/api.ts';
 import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
@@ -69,6 +69,7 @@ export function startLocks(deps: LockDeps): Locks {
     plan: (row: LockRow | null) => Promise<Plan<T> | null>,
     otherwise: (row: LockRow | null) => T,
   ): Promise<T> {
+    if (caller.only !== null) throw beyondName(caller);
     checkScope(caller, 'write');
     return commit(
       (command) => replica.proposer.propose(command, { idempotency: null, timeoutMs }),

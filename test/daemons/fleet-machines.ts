@@ -115,7 +115,7 @@ const { members } = await statusWhere(
     page.members.filter(({ capabilities }) => capabilities.includes('content')).length === 4 &&
     kuboState(page) === 'running',
 );
-assert.deepEqual(new Set(members.map(({ statusUrl }) => statusUrl)), new Set([url]));
+assert.deepEqual(new Set(members.map(({ statusUrl }) => statusUrl)), new Set([url, null]));
 assert.match(await run('m1', 'members'), /\nw1 .* \/status\?node=w1\n/);
 for (const name of ['m1', 'w1']) {
   const { node, members } = JSON.parse(await run('m1', `status --json --node ${name}`));

@@ -83,6 +83,7 @@ test('writes, reads, status and events of one node; all of it survives a restart
   expect(Object.keys(page).sort()).toEqual(
     [
       'mode',
+      'locks',
       'degradedReason',
       'warnings',
       'cluster',

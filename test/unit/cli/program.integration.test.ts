@@ -571,7 +571,7 @@ describe('index', () => {
     ['not JSON', ['index', 'put', 'embeddings', 'k', '{x'], 'not JSON'],
     ['a list', ['index', 'put', 'embeddings', 'k', '[1]'], 'body'],
     ['a long number', ['index', 'put', 'embeddings', 'k', '{"n":9007199254740993}'], 'body.n'],
-    ['an unknown type', ['index', 'put', 'nope', 'k', '{}'], 'path.type'],
+    ['an unknown type', ['index', 'put', 'nope', 'k', '{}'], "'nope' is not valid here"],
     ['no number', ['index', 'cas', 'embeddings', 'k', 'two', '{}'], 'VERSION'],
     ['no file', ['index', 'put', 'embeddings', 'k', '@/nowhere'], '/nowhere: no such file'],
     ['no URL', ['status', '--url', 'nonsense'], '--url'],
