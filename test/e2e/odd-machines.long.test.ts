@@ -39,7 +39,8 @@ test('listings and backups work after the working folder is deleted', async () =
   const wrapper = after('cd "$0"', gone);
   const { cluster, run } = await open({ names: ['master-1'], wrapper, configOf });
   cluster.startAll();
-  await cluster.leader();
+  const readiness = async () => (await fetch(`${cluster.node('master-1').url}/readyz`)).status;
+  await expect.poll(readiness, { timeout: 60_000 }).toBe(200);
   rmdirSync(gone);
   writeFileSync(join(folder, 'walrus'), 'walrus');
   expect(await run('add', join(folder, 'walrus'), '--min', '1')).toMatchObject({ exit: 0 });
@@ -119,5 +120,5 @@ test('agents that all move to new addresses behind one name elect a leader', asy
   const { cluster } = await open({ names, dir, program: first.program, ...moved });
   cluster.startAll();
   await cluster.voters(3);
-  expect(await cluster.leader()).toMatch(/^master/);
+  await expect.poll(() => cluster.leader(), { timeout: 60_000 }).toMatch(/^master/);
 });
