@@ -22,6 +22,7 @@ export async function expectFeaturesAfterPowerCut({ cluster }: Upgraded): Promis
   await client.createShare({ body: { path: '@synced', ttlSeconds: 60 } });
   const hidden = await client.putName({ name: 'synced', body: { cid, listing: false } });
   expect(hidden).toMatchObject({ listing: false });
+  expect(await client.acquireLock({ name: 'job' })).toHaveProperty('fence');
   await client.close();
 }
 
@@ -35,7 +36,7 @@ export async function expectTurnedAway(
   await enrol(newcomer);
   cluster.start(newcomer);
   await expect.poll(cluster.node(newcomer).running, patience).toBe(false);
-  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.6 or later');
+  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.7 or later');
 
   programs.set('worker-2', program);
   cluster.start('worker-2');

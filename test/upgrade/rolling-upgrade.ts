@@ -194,6 +194,7 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
     await addFileOn(name);
     // The last node to be upgraded sends content to the newer ones.
     if (name !== 'worker-2') await addFileOn('worker-2');
+    if (name !== 'worker-2') await expectNewFeaturesRefused(cluster, name);
     for (const node of new Set([name, 'worker-2'])) await load.succeed(node);
   }
   await writer.stop();
@@ -217,8 +218,23 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
       (list) => namesNow.has(list) && ![...namesNow].some((name) => name.startsWith(`${list}[]`)),
     );
     const isInEmptyList = (name: string) => emptyLists.some((list) => name.startsWith(`${list}[]`));
-    return [...namesBefore].filter((name) => !namesNow.has(name) && !isInEmptyList(name));
+    // Every release has these only while copies are on their way.
+    const whileCopying = ['.replication.arriving', '.replication.bytesWaiting'];
+    return [...namesBefore].filter(
+      (name) => !namesNow.has(name) && !isInEmptyList(name) && !whileCopying.includes(name),
+    );
   };
   await expect.poll(missing, { timeout: deadlineMs, interval: 1000 }).toEqual([]);
   return started;
+}
+
+/** `name` has been upgraded, and worker-2 has not. */
+async function expectNewFeaturesRefused(cluster: Cluster, name: string): Promise<void> {
+  const { url, data } = cluster.node(name);
+  const run = (...words: string[]) =>
+    runCommand(cluster.program, words, { env: { BELLWETHER_URL: url, BELLWETHER_DATA: data } });
+  const tooOld = { exit: 4, err: expect.stringContaining('updated to release 0.7') };
+  expect(await run('lock', 'job', '--', 'true')).toMatchObject(tooOld);
+  expect(await run('token', 'create', '--role', 'worker', '--uses', '2')).toMatchObject(tooOld);
+  expect(await run('status', '--node', 'worker-2')).toMatchObject({ exit: 10 });
 }
