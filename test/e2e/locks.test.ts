@@ -1,7 +1,7 @@
 /** `bellwether lock` on real agents, judged by the jobs' own timestamps. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Cluster, createCluster, until } from './cluster.ts';
+import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { contend, overlapsIn, runsIn } from './locked-jobs.ts';
 
@@ -33,9 +33,6 @@ beforeAll(async () => {
   cluster = await createCluster({ names });
   cluster.startAll();
   await cluster.voters(3);
-  // A new cluster knows the release of its last member only after a moment.
-  const grants = async () => (await lock('master-1', 'first', '--', 'true')).exit === 0 || null;
-  await until('a first lock', grants, { deadlineMs: 60_000 });
 });
 afterAll(() => cluster?.stop());
 
