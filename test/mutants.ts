@@ -151,11 +151,18 @@ export const targets: readonly Target[] = [
     file: 'src/backup/prune-plan.ts',
     tests: ['test/unit/backup/prune.integration.test.ts'],
     reasons: {
-      'if (!scope && !current) return { ...nothing, hasClockJump: false };':
+      'if (!scope && !current) return { ...nothing, leftovers, hasClockJump: false };':
         'They differ only if no snapshot can be read, and then none expires.',
     },
   },
-  { file: 'src/backup/prune.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
+  {
+    file: 'src/backup/prune.ts',
+    tests: ['test/unit/backup/prune.integration.test.ts'],
+    reasons: {
+      'without if (!(thrown instanceof AgentError)) throw thrown;':
+        "Only a bug throws anything else, and a target's errors are all of that class.",
+    },
+  },
   {
     file: 'src/s3/uploads.ts',
     tests: [multipart],

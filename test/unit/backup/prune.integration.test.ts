@@ -121,6 +121,15 @@ test.each([0, 1, 2, 4])('a prune that is killed after %i deletions is no damage'
   expect(globSync(join(fake.folder, `g1/snapshots/${expired}*`))).toEqual([]);
 });
 
+test('a target that is too full for the marks is pruned all the same', async () => {
+  const fake = await fakeCluster();
+  const [expired] = await nights(fake, 3);
+  const deleteFiles = await planned(fake, 1.5 * dayMs);
+  vi.spyOn(fake.target, 'put').mockImplementation(onDiskOf(fake, 0).put);
+  await deleteFiles();
+  expect(globSync(join(fake.folder, `g1/snapshots/${expired}*`))).toEqual([]);
+});
+
 test('it shows what would go, asks for a name, and leaves foreign files', async () => {
   const fake = await fakeCluster();
   await fake.setName('gone', { x: fake.file(1) });
