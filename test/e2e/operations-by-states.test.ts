@@ -32,6 +32,8 @@ interface Cell {
   token?: string;
   key?: S3Key;
   answer?: Answer;
+  /** When its last request was sent, if it has several. The limit of time is that of one. */
+  lastSentMs?: number;
 }
 
 interface Operation {
@@ -209,7 +211,10 @@ const operations: Record<string, Operation> = {
   },
   'multipart upload': {
     prepare: makeBucket,
-    run: (cell) => uploadInParts(s3Of(cell), `/${cell.name}/new`, [Buffer.from(cell.text)]),
+    run: (cell) =>
+      uploadInParts(s3Of(cell), `/${cell.name}/new`, [Buffer.from(cell.text)], {}, () => {
+        cell.lastSentMs = performance.now();
+      }),
     isDone: hasFile('new'),
     stores: nameRoot,
     awaitsCopies: true,
@@ -335,7 +340,7 @@ async function run(state: State, one: Case): Promise<void> {
   const { title, operation, cell } = one;
   const startMs = performance.now();
   const answer = await operation.run(cell);
-  const tookMs = performance.now() - startMs;
+  const tookMs = performance.now() - (cell.lastSentMs ?? startMs);
   const said = `${title}: ${answer.status} ${answer.text}`;
   cell.answer = answer;
   const refusal = refusalOf(state, operation);

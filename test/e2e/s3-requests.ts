@@ -149,14 +149,17 @@ export async function uploadInParts(
   path: string,
   parts: readonly Uint8Array[],
   last: S3Sending = {},
+  onNextRequest = (): void => undefined,
 ): Promise<S3Answer> {
   const { deadlineMs = 90_000 } = last;
   const begun = await sendS3(target, `POST ${path}?uploads`, { deadlineMs });
   if (!begun.ok) return begun;
   const upload = `${path}?uploadId=${xmlTexts(begun, 'UploadId')}`;
   for (const [at, body] of parts.entries()) {
+    onNextRequest();
     const stored = await sendS3(target, `PUT ${upload}&partNumber=${at + 1}`, { body, deadlineMs });
     if (!stored.ok) return stored;
   }
+  onNextRequest();
   return sendS3(target, `POST ${upload}`, { ...last, body: completionOf(parts) });
 }
