@@ -307,7 +307,8 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     await deps.catchUp();
     authority();
     const reportOf = async () => (await tokens()).find((token) => token.id === id);
-    const [report, record] = [await reportOf(), await recordOf(id)];
+    const report = await reportOf();
+    const record = await recordOf(id);
     if (report === undefined || record === undefined)
       throw new AgentError('not-found', `no join token has the id ${id}; 'token ls' lists them`);
     // The others admit nobody anyway.
