@@ -42,7 +42,7 @@ const pureLayers: Record<string, readonly string[]> = {
   ],
   'locks/rules': ['base', 'wire'],
   'fleet/rules': ['base', 'wire'],
-  'fleet/filecoin/rules': ['base', 'wire'],
+  'fleet/filecoin/rules': ['base', 'wire', 'wording'],
   'monitoring/rules': ['base', 'wire', 'wording'],
 };
 const pure = Object.keys(pureLayers);

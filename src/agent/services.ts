@@ -367,6 +367,7 @@ function filecoinOf(context: Context, services: Services): Filecoin {
     daemons: services.daemons,
     restarts: services.daemons.restarts,
     reserveBytes: context.config.content.reserveBytes,
+    snapshotSetting: context.config.daemons.lotus?.snapshot,
   });
 }
 

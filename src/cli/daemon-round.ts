@@ -21,7 +21,7 @@ export interface DaemonRound {
   readonly done: 'restarted' | 'renewed';
   /** A further reason to skip a daemon. */
   readonly whyNot?: (view: DaemonView) => string | null;
-  work(node: string, say: (text: string) => void): Promise<unknown>;
+  work(node: string, say: (text: string) => void, isLast: boolean): Promise<unknown>;
 }
 
 export type Views = readonly DaemonView[];
@@ -77,7 +77,8 @@ export async function inDaemonRound(
   if (nodes.length === 0) throw new AgentError('not-found', `no member runs a managed ${title}`);
   for (const [i, node] of nodes.entries())
     try {
-      await round.work(node, (text) => say(`[${i + 1}/${nodes.length}] ${node}: ${text}`));
+      const sayOfNode = (text: string): void => say(`[${i + 1}/${nodes.length}] ${node}: ${text}`);
+      await round.work(node, sayOfNode, i + 1 === nodes.length);
     } catch (thrown) {
       const rest = nodes.slice(i + 1);
       if (rest.length > 0) say(`the round ends; not ${done}: ${firstOf(rest, namedMax)}`);

@@ -397,13 +397,16 @@ export interface PlainOperations extends PlainReads {
   reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
   /** Counts bytes that go to this host by another way, and resolves when the send limit allows. */
   takeSendTurn(host: string, bytes: number): Promise<void>;
-  /** Lets this host pull a snapshot of that Lotus. Returns the token for `pullSnapshot`. */
-  offerSnapshot(lotus: Endpoint, host: string): string;
+  /** Lets this host pull a snapshot. Returns the token for `pullSnapshot`. */
+  offerSnapshot(source: SnapshotSource, host: string): string;
   /** Appends to the file for a few seconds. Returns true once it is complete. */
   pullSnapshot(pull: SnapshotPull): Promise<boolean>;
   /** `isRoomUnknown`: kubo is down or not measured yet, and `bytesFree` is 0 for that reason. */
   usage(): { bytesStored: number; bytesFree: number; blocks: number; isRoomUnknown?: boolean };
 }
+
+/** An export of that Lotus, or a file. */
+export type SnapshotSource = { readonly lotus: Endpoint } | { readonly file: string };
 
 export interface SnapshotPull {
   readonly host: string;

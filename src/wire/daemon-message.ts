@@ -18,8 +18,11 @@ export const daemonActions = ['start', 'stop', 'restart'] as const;
 
 export const snapshotSource = z.string().min(1).max(4096);
 const renewalOrder = z.object({
-  /** A file or URL; null for a member's snapshot. */
+  /** A file or URL; null for the node's usual source. */
   from: snapshotSource.nullable(),
+  /** Releases before 0.7 ignore these two. They always ask a member, and keep no file. */
+  fromMember: z.boolean().optional(),
+  keep: z.boolean().optional(),
   force: z.boolean(),
   discardOld: z.boolean(),
   confirm: z.boolean(),

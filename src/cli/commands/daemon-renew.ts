@@ -4,6 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Daemon } from '../../client/index.ts';
+import { chainArchives } from '../../wire/chain-archives.ts';
 import { renewalText } from '../../wording/chain-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
@@ -16,16 +17,20 @@ import { clean } from '../table.ts';
 const pollMs = 500;
 const sayEveryMs = 10_000;
 /** An agent that restarts needs a moment to take the renewal up again. */
-const unknownMsMax = 30_000;
+const unknownMsMax = 120_000;
 
 type Say = (text: string) => void;
 type Node = string | undefined;
 
-async function order(context: Context, node: Node): Promise<Daemon> {
+/** `keep`: another member follows, and takes this one's snapshot. */
+async function order(context: Context, node: Node, keep: boolean): Promise<Daemon> {
   const { client, io, options } = context;
   const from = options.from as string | undefined;
   const body = {
     from: from === undefined || from.includes('://') ? from : resolve(from),
+    // The agent of an earlier release refuses these two fields.
+    ...(options.fromMember === true && { fromMember: true }),
+    ...(keep && { keep }),
     force: options.force === true,
     discardOld: options.discardOld === true,
     confirm: options.yes === true,
@@ -36,16 +41,19 @@ async function order(context: Context, node: Node): Promise<Daemon> {
     const error = explained(thrown);
     if (!(error instanceof AgentError && error.code === 'needs-confirmation')) throw thrown;
     const problem = `${error.message}${options.all ? ', on every member' : ''}`;
+    // The agent downloads from an archive only once the order names it.
+    const archive = chainArchives.find(({ url }) => !from && error.message.includes(url))?.url;
+    const confirmation = archive === undefined ? '--yes' : `--from ${archive} --yes`;
     if (!(await isConfirmed(io, problem)))
-      throw new ExitError('conflict', `${problem}; nothing was done. --yes confirms`);
+      throw new ExitError('conflict', `${problem}; nothing was done. ${confirmation} confirms`);
     // One answer covers the whole round.
-    Object.assign(options, { yes: true });
-    return order(context, node);
+    Object.assign(options, { yes: true, from: archive ?? from });
+    return order(context, node, keep);
   }
 }
 
-async function renew(context: Context, node: Node, say: Say): Promise<Daemon> {
-  let view: Daemon | null = await order(context, node);
+async function renew(context: Context, node: Node, say: Say, keep = false): Promise<Daemon> {
+  let view: Daemon | null = await order(context, node, keep);
   const startedAt = view.renewal?.startedAt;
   let knownMs = performance.now();
   let said = { step: '', text: '', atMs: 0 };
@@ -64,7 +72,7 @@ async function renew(context: Context, node: Node, say: Say): Promise<Daemon> {
       if (step === 'done') return view;
     } else if (performance.now() - knownMs > unknownMsMax) {
       const why = view === null ? errorText(silence) : 'the agent has restarted';
-      const text = `${why}. Lotus has its old or its new chain store; see 'daemon status lotus'`;
+      const text = `${why}. The renewal may go on, or have ended; see 'daemon status lotus'`;
       throw new ExitError('outcome unknown', clean(text));
     }
     await wait(pollMs);
@@ -85,7 +93,7 @@ async function run(context: Context): Promise<void> {
       type: 'lotus',
       done: 'renewed',
       whyNot: ({ finding }) => (finding?.facts.node_type === 'forest' ? 'it is Forest' : null),
-      work: (node, say) => renew(context, node, say),
+      work: (node, say, isLast) => renew(context, node, say, !isLast),
     });
   const view = await renew(context, options.node as Node, (text) => io.err(`${clean(text)}\n`));
   print(view, () => `${clean(view.finding?.detail ?? 'Lotus was renewed')}\n`);
@@ -94,12 +102,13 @@ async function run(context: Context): Promise<void> {
 export function addRenewCommand(daemon: Command, act: Act): void {
   daemon
     .command('renew')
-    .description("replace Lotus's chain store with a synced member's snapshot")
+    .description("replace Lotus's chain store with a snapshot")
     .argument('<daemon>', 'lotus')
     .option('--from <source>', 'a URL, or a file on that machine')
+    .addOption(new Option('--from-member', 'have a member export its chain').conflicts('from'))
     .addOption(new Option('--all', 'on every member in turn, until one fails').conflicts('node'))
     .option('--discard-old', 'delete the old store first, if space is short')
-    .option('--force', 'renew even the last synced node')
+    .option('--force', 'renew even the last synced node, or from a doubtful snapshot')
     .option('--yes', 'confirm deleting older chain history')
     .action(act(run));
 }

@@ -2483,9 +2483,13 @@ export interface Operations {
       /** The member to ask; by default this one */
       node?: string;
       body: {
-        /** A URL or a file; by default a member's snapshot */
+        /** A URL or a file; by default `daemons.lotus.snapshot`, or a member's export */
         from?: string;
-        /** Renews even the fleet's last synced node */
+        /** Has a synced member export its chain */
+        fromMember?: boolean;
+        /** Keeps the snapshot for the next member */
+        keep?: boolean;
+        /** Renews even the last synced node, or from a stale or unconfirmed snapshot */
         force?: boolean;
         /** Deletes the old store first, if space is short */
         discardOld?: boolean;

@@ -20,7 +20,9 @@ import { blockKey, matchesKey } from './cid-text.ts';
 
 export interface SnapshotFacts {
   readonly genesis: string;
+  /** The height and the blocks of its head. */
   readonly height: number;
+  readonly cids: readonly string[];
   /** Without compression. */
   readonly bytes: number;
 }
@@ -30,6 +32,7 @@ type Reader = ReturnType<typeof asyncIterableReader>;
 
 /** Only the block with F3's certificates is larger, and that is hashed in pieces. */
 const pieceBytesMax = 8 * 1024 * 1024;
+const tipsetBlocksMax = 64;
 const blake2b256 = 0xb220;
 /** Positions in a block header. */
 const fields = { parents: 5, height: 7, stateRoot: 8 };
@@ -92,6 +95,7 @@ async function scan(reader: Reader): Promise<SnapshotFacts> {
   const { roots } = await readHeader(reader, 1).catch((cause: unknown) => {
     throw new Error('it does not begin as a CAR of version 1, plain or in zstd', { cause });
   });
+  let tipset: readonly unknown[] = roots;
   let wanted: CID | null = roots[0] ?? null;
   let head: Header | null = null;
   let genesis: CID | null = null;
@@ -102,6 +106,7 @@ async function scan(reader: Reader): Promise<SnapshotFacts> {
     if (genesis !== null || !cid.equals(wanted)) continue;
     const value = decode<{ HeadTipsetKey?: unknown[] } | null>(bytes);
     wanted = CID.asCID(value?.HeadTipsetKey?.[0]);
+    if (wanted !== null && head === null) tipset = value?.HeadTipsetKey ?? [];
     if (wanted !== null) continue;
     const header = headerOf(value);
     head ??= header;
@@ -110,7 +115,8 @@ async function scan(reader: Reader): Promise<SnapshotFacts> {
   }
   if (head === null || genesis === null) throw new Error('it ends before the genesis block');
   if (!hasState) throw new Error('it lacks the state of its head; export with --recent-stateroots');
-  return { genesis: genesis.toString(), height: head.height, bytes: reader.pos };
+  const cids = tipset.slice(0, tipsetBlocksMax).map(String);
+  return { genesis: genesis.toString(), height: head.height, cids, bytes: reader.pos };
 }
 
 /** Throws `damaged`. */

@@ -1,5 +1,5 @@
 /**
- * Carries a Filecoin snapshot from one member's Lotus into another member's file, as single
+ * Carries a Filecoin snapshot from one member's Lotus or disk into another member's file, as single
  * requests on their content connection. So the send limit applies, and no byte crosses the main
  * thread.
  *
@@ -17,7 +17,7 @@ import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { sweepAfter } from '../../system/buffer-sweeper.ts';
 import { atMost, withDeadline } from '../../system/deadline.ts';
 import { collectHeap } from '../../system/garbage-collector.ts';
-import type { SnapshotPull } from '../api.ts';
+import type { SnapshotPull, SnapshotSource } from '../api.ts';
 import { type BlockRequests, type RequestHandler, snapshotMark } from './transport.ts';
 
 /** `part` may be empty: Lotus sends nothing for minutes while it walks a state tree. */
@@ -25,8 +25,11 @@ const kinds = { part: 0, end: 1, failure: 2 } as const;
 const tokenBytes = 16;
 const offsetBytes = 6;
 const pollMs: Ms = 2000;
-/** Either side gives up when it has not heard from the other for this long. */
+/** A pull throws `timeout` after this long without an answer. It can be repeated. */
 const silenceMsMax: Ms = 30_000;
+/** An offer ends after this long without a request. */
+const offerLastsMs: Ms = 240_000;
+const filePartBytesMax = 1024 * 1024;
 const redialMs: Ms = 500;
 /** Under the send limit, a part takes this many turns at most, so that blocks pass in between. */
 const slicesPerPart = 10;
@@ -49,16 +52,25 @@ async function* packedExport(endpoint: Endpoint, signal: AbortSignal): AsyncGene
 const failureOf = (text: string): Buffer =>
   Buffer.concat([Uint8Array.of(kinds.failure), Buffer.from(text)]);
 
-/** Returns a function that answers for an offset. It keeps the bytes from the last offset on. */
-function createReader(
-  source: AsyncIterator<Buffer>,
-): (offset: number, bytesMax: number) => Promise<Buffer> {
+/** Answers for an offset. */
+type Read = (offset: number, bytesMax: number) => Promise<Buffer>;
+
+interface ExportReader {
+  readonly read: Read;
+  /** Reads the rest, and drops it. Lotus never frees the memory of an export that is cancelled. */
+  drain(): Promise<void>;
+}
+
+/** It keeps the bytes from the last offset on. */
+function createExportReader(source: AsyncIterator<Buffer>): ExportReader {
   let held: Buffer = Buffer.alloc(0);
   let heldFrom = 0;
   let ending: Buffer | null = null;
   let reading: Promise<void> | null = null;
+  let hasBegun = false;
 
   async function readMore(): Promise<void> {
+    hasBegun = true;
     try {
       const { done, value } = await source.next();
       if (done) ending = Buffer.of(kinds.end);
@@ -69,7 +81,7 @@ function createReader(
     reading = null;
   }
 
-  return async (offset, bytesMax) => {
+  async function read(offset: number, bytesMax: number): Promise<Buffer> {
     if (offset < heldFrom || offset > heldFrom + held.length)
       return failureOf(`the export is at byte ${heldFrom}, and not at ${offset}`);
     held = held.subarray(offset - heldFrom);
@@ -79,56 +91,95 @@ function createReader(
       await atMost(pollMs, reading);
     }
     return ending ?? Buffer.concat([Uint8Array.of(kinds.part), held.subarray(0, bytesMax)]);
-  };
+  }
+
+  async function drain(): Promise<void> {
+    while (hasBegun && ending === null) await (reading ?? readMore());
+  }
+
+  return { read, drain };
+}
+
+async function readPart(path: string, offset: number, bytesMax: number): Promise<Buffer> {
+  const answer = Buffer.allocUnsafeSlow(1 + Math.min(bytesMax, filePartBytesMax));
+  try {
+    const file = await open(path, 'r');
+    const { bytesRead } = await file
+      .read(answer, 1, answer.length - 1, offset)
+      .finally(() => file.close());
+    answer[0] = bytesRead === 0 ? kinds.end : kinds.part;
+    sweepAfter(2 * answer.length);
+    return answer.subarray(0, 1 + bytesRead);
+  } catch (thrown) {
+    return failureOf(errorText(thrown));
+  }
 }
 
 export interface SnapshotDonor {
   /** Returns the token. An export loads Lotus heavily, so there is one at a time. */
-  offer(endpoint: Endpoint, host: string): string;
+  offer(source: SnapshotSource, host: string): string;
   readonly answer: RequestHandler;
   close(): void;
 }
 
 interface Offer {
-  readonly host: string;
   readonly token: Buffer;
-  readonly read: ReturnType<typeof createReader>;
-  readonly closing: AbortController;
+  readonly read: Read;
+  /** null for a file. */
+  readonly drain: ExportReader['drain'] | null;
   readonly expiry: NodeJS.Timeout;
   isOver: boolean;
 }
 
 export function createSnapshotDonor(sliceBytesTo: (host: string) => number): SnapshotDonor {
-  let current: Offer | null = null;
+  const closing = new AbortController();
+  const offersByHost = new Map<string, Offer>();
+  /** Resolves once Lotus has finished the exports that were abandoned. */
+  let drained: Promise<unknown> = Promise.resolve();
 
-  function close(): void {
-    clearTimeout(current?.expiry);
-    current?.closing.abort();
-    current = null;
+  function withdraw(host: string): void {
+    const offer = offersByHost.get(host);
+    offersByHost.delete(host);
+    clearTimeout(offer?.expiry);
+    if (offer?.drain) drained = Promise.all([drained, offer.drain()]).then(() => null);
   }
 
-  function offer(endpoint: Endpoint, host: string): string {
-    if (current !== null && !current.isOver && current.host !== host)
-      throw new AgentError('conflict', 'it is sending a snapshot to another member');
-    close();
-    const closing = new AbortController();
-    const source = packedExport(endpoint, closing.signal);
-    closing.signal.addEventListener('abort', () => void source.return(null));
+  async function* exportAfter(earlier: Promise<unknown>, lotus: Endpoint): AsyncGenerator<Buffer> {
+    await earlier;
+    yield* packedExport(lotus, closing.signal);
+  }
+
+  function readerOf(source: SnapshotSource): Pick<Offer, 'read' | 'drain'> {
+    if ('file' in source) return { read: (...part) => readPart(source.file, ...part), drain: null };
+    if ([...offersByHost.values()].some(({ drain, isOver }) => drain !== null && !isOver))
+      throw new AgentError('conflict', 'it is sending an export to another member');
+    return createExportReader(exportAfter(drained, source.lotus));
+  }
+
+  function offer(source: SnapshotSource, host: string): string {
+    withdraw(host);
+    const reader = readerOf(source);
     const token = randomBytes(tokenBytes);
-    const expiry = setTimeout(close, 2 * silenceMsMax);
-    current = { host, token, closing, expiry, read: createReader(source), isOver: false };
+    const expiry = setTimeout(() => withdraw(host), offerLastsMs);
+    offersByHost.set(host, { ...reader, token, expiry, isOver: false });
     return token.toString('hex');
   }
 
   async function answer(request: Uint8Array): Promise<Uint8Array> {
-    const asked = current;
-    if (!asked?.token.equals(request.subarray(1, -offsetBytes)))
-      return failureOf('its agent has ended the export');
+    const token = request.subarray(1, -offsetBytes);
+    const [host, asked] = [...offersByHost].find(([, one]) => one.token.equals(token)) ?? [];
+    if (host === undefined || asked === undefined)
+      return failureOf('its agent has ended the offer');
     asked.expiry.refresh();
     const offset = Buffer.from(request).readUIntBE(1 + tokenBytes, offsetBytes);
-    const bytes = await asked.read(offset, slicesPerPart * sliceBytesTo(asked.host));
+    const bytes = await asked.read(offset, slicesPerPart * sliceBytesTo(host));
     asked.isOver = bytes[0] !== kinds.part;
     return bytes;
+  }
+
+  function close(): void {
+    closing.abort();
+    for (const host of [...offersByHost.keys()]) withdraw(host);
   }
 
   return { offer, answer, close };

@@ -52,7 +52,8 @@ export async function* exportChain(
     ...(tls?.serverName && { servername: tls.serverName }),
   });
   const stream = createWebSocketStream(socket, { readableObjectMode: true, highWaterMark: 2 });
-  signal.addEventListener('abort', () => stream.destroy());
+  const onAbort = (): void => void stream.destroy();
+  signal.addEventListener('abort', onAbort);
   const silence = setInterval(() => {
     if (!socket.isPaused) stream.destroy(failure('Lotus has stopped answering'));
   }, silenceMsMax);
@@ -69,5 +70,6 @@ export async function* exportChain(
     throw failure('Lotus closed the connection before the end of the export');
   } finally {
     clearInterval(silence);
+    signal.removeEventListener('abort', onAbort);
   }
 }

@@ -10,7 +10,8 @@
  * those folders from other disks. The keystore, the token and the configuration are in none of
  * them.
  */
-import { cp, lstat, mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { cp, lstat, mkdir, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { AgentError, systemCode } from '../../base/error.ts';
@@ -32,7 +33,7 @@ const noteSchema = z.object({
 export type RenewalNote = z.infer<typeof noteSchema>;
 type Stage = RenewalNote['stage'];
 
-export const blocksFolder = 'datastore/chain';
+const blocksFolder = 'datastore/chain';
 const storeFolders = [blocksFolder, 'datastore/splitstore', 'datastore/f3', 'f3', 'chainindex'];
 /** It names the head, but also holds payment channels. So it is copied, and stays in use. */
 const metadataFolder = 'datastore/metadata';
@@ -105,13 +106,27 @@ async function moveBack(folder: string): Promise<void> {
   await rmdir(join(folder, aside)).catch(ifMissing);
 }
 
-/** The space that deleting the chain store would free. */
+/** The folder whose disk holds the blocks. */
+export const blocksPath = (repo: string): string =>
+  existsSync(join(repo, blocksFolder)) ? join(repo, blocksFolder) : repo;
+
+/**
+ * The space that deleting the chain store would free on the disk that holds the blocks. It follows
+ * no link inside the store: `hot.badger` leads to a folder beside it, and deleting a link to any
+ * other place frees nothing.
+ */
 export async function storeBytesOf(repo: string): Promise<number> {
-  let bytes = 0;
-  for (const folder of storeFolders.map((name) => join(repo, name)))
-    for (const name of (await readdir(folder, { recursive: true }).catch(ifMissing)) ?? [])
-      bytes += 512 * ((await lstat(join(folder, name)).catch(ifMissing))?.blocks ?? 0);
-  return bytes;
+  const device = (await stat(blocksPath(repo))).dev;
+  const bytesByInode = new Map<number, number>();
+  async function count(folder: string): Promise<void> {
+    for (const name of (await readdir(folder).catch(ifMissing)) ?? []) {
+      const found = await lstat(join(folder, name)).catch(ifMissing);
+      if (found?.dev === device) bytesByInode.set(found.ino, 512 * found.blocks);
+      if (found?.isDirectory() && name !== 'lost+found') await count(join(folder, name));
+    }
+  }
+  for (const folder of storeFolders) await count(join(repo, folder));
+  return [...bytesByInode.values()].reduce((sum, bytes) => sum + bytes, 0);
 }
 
 /**

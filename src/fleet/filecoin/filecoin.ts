@@ -3,6 +3,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { chainProblem, type Problem, type Renewal } from '../../daemons/api.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
+import { blocksPath } from '../../daemons/lotus/chain-store.ts';
 import { diskSpaceOf } from '../../system/disk-space.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { ChainReport } from '../../wire/chain-report.ts';
@@ -12,12 +13,15 @@ import { createChainWatch } from './chain-watch.ts';
 import { type MembersDeps, startChainMembers } from './members.ts';
 import { createRenewals, type Renewals } from './renewal.ts';
 import type { RenewalDeps } from './renewal-job.ts';
-import { blocksPath } from './snapshot-source.ts';
+import { serveSnapshots } from './snapshot-donor.ts';
+import { createSnapshotExchange } from './snapshot-exchange.ts';
 
 const lookMs: Ms = 1000;
 const diskMs: Ms = 10_000;
 
-export interface FilecoinDeps extends MembersDeps, Pick<RenewalDeps, 'restarts' | 'reserveBytes'> {
+export interface FilecoinDeps
+  extends MembersDeps,
+    Pick<RenewalDeps, 'restarts' | 'reserveBytes' | 'snapshotSetting'> {
   readonly daemons: Pick<Daemons, 'one' | 'remark'>;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -67,13 +71,17 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
   const remark = (): void =>
     daemons.remark('lotus', { problems: problemsOf(watch.report()), renewal });
 
-  const renewals = createRenewals({ ...deps, daemon, watch, members, signal }, (next) => {
+  const exchange = createSnapshotExchange(deps, members);
+  const shared = { ...deps, daemon, watch, members, exchange, signal };
+  const renewals = createRenewals(shared, (next) => {
     const { step, source, detail } = next;
     if (step !== renewal?.step)
       deps.event('daemon-renewal', { daemon: 'lotus', step, source, detail: detail ?? '' });
     renewal = next;
     remark();
   });
+
+  serveSnapshots(shared, renewals);
 
   const looks = createReconcileLoop({
     name: 'compare-chains',

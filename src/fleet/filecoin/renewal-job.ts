@@ -2,16 +2,21 @@
 import type { Daemon, Renewal } from '../../daemons/api.ts';
 import type { Restarts } from '../restarts.ts';
 import type { ChainWatch } from './chain-watch.ts';
-import type { ChainMembers } from './members.ts';
+import type { ChainMember, ChainMembers } from './members.ts';
+import { commonGenesis } from './rules/comparison.ts';
+import type { SnapshotExchange } from './snapshot-exchange.ts';
 
 export interface RenewalDeps {
   readonly daemon: Daemon;
   readonly watch: Pick<ChainWatch, 'report' | 'genesis'>;
   readonly members: ChainMembers;
+  readonly exchange: SnapshotExchange;
   readonly restarts: Pick<Restarts, 'inTurn'>;
   /** The disk space that stays free. */
   readonly reserveBytes: number;
-  /** Aborts when the agent stops. The next agent goes on from the note in the repository. */
+  /** `daemons.lotus.snapshot`. */
+  readonly snapshotSetting: string | undefined;
+  /** Aborts when the agent stops. The next agent goes on from the notes in the repository. */
   readonly signal: AbortSignal;
 }
 
@@ -21,5 +26,20 @@ export interface RenewalJob extends RenewalDeps {
   show(step: Renewal['step'], more?: Partial<Renewal>): void;
   /** Throws if the agent stops, or an operator has stopped Lotus. */
   checkWanted(): void;
-  deleteDownload(): Promise<void>;
 }
+
+/** A node that has never answered is taken to belong to the fleet's network. */
+export const genesisOf = ({ watch, members }: RenewalDeps): string | null =>
+  watch.genesis() ?? commonGenesis(members.all());
+
+/** The other members' nodes on that network. */
+export function peersOf(job: RenewalDeps): ChainMember[] {
+  const genesis = genesisOf(job);
+  return job.members.all().filter((member) => member.genesis === genesis);
+}
+
+export const syncedPeersOf = (job: RenewalDeps): ChainMember[] =>
+  peersOf(job).filter(({ state }) => state === 'synced');
+
+export const donorsOf = (job: RenewalDeps): string[] =>
+  syncedPeersOf(job).flatMap(({ canExport, name }) => (canExport ? [name] : []));

@@ -1,12 +1,18 @@
 /** The child process that downloads and verifies a snapshot, which keeps a core busy for long. */
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
-import { AgentError, errorText } from '../../base/error.ts';
+import { present } from '../../base/assert.ts';
 import { type SnapshotFacts, verifySnapshot } from '../../content/formats/chain-snapshot.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { serveParent } from '../../system/child-server.ts';
-import { type HttpClient, withHttpClient } from '../../system/http-client.ts';
+import { createHttpClient, type HttpClient } from '../../system/http-client.ts';
+import type { Opened } from './rules/fetch-steps.ts';
+import {
+  beginDownload,
+  type Download,
+  type DownloadRequest,
+  finishDownload,
+} from './snapshot-download.ts';
 
 export interface Amount {
   bytes: number;
@@ -14,6 +20,8 @@ export interface Amount {
 }
 
 let amount: Amount = { bytes: 0, bytesTotal: null };
+let client: HttpClient | null = null;
+let download: Download | null = null;
 
 async function* counted(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for await (const chunk of swept(source)) {
@@ -22,29 +30,24 @@ async function* counted(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
   }
 }
 
-async function download(client: HttpClient, url: URL, file: string): Promise<void> {
-  const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`));
-  const { statusCode, headers, body } = await client.request(url, {
-    method: 'GET',
-    headers: url.username === '' ? {} : { authorization: `Basic ${login.toString('base64')}` },
-    // The parent ends this process to cancel.
-    signal: new AbortController().signal,
-  });
-  if (statusCode !== 200) throw new Error(`the server answered with status ${statusCode}`);
-  amount = { bytes: 0, bytesTotal: Number(headers['content-length']) || null };
-  await pipeline(counted(body), createWriteStream(file, { mode: 0o600, flush: true }));
-}
-
 const functions = {
   amount: (): Amount => amount,
-  download: (url: string, file: string): Promise<void> =>
-    withHttpClient({ redirectsMax: 10, silenceMsMax: 120_000 }, (client) =>
-      download(client, new URL(url), file),
-    ).catch((thrown: unknown) => {
-      throw new AgentError('unavailable', `the download failed: ${errorText(thrown)}`);
+  open: async (request: DownloadRequest): Promise<Opened> => {
+    // This also ends an answer whose body was not wanted.
+    await client?.close();
+    client = createHttpClient({ silenceMsMax: 60_000 });
+    download = await beginDownload(client, request);
+    amount = { bytes: download.opened.offset, bytesTotal: download.opened.bytesTotal };
+    return download.opened;
+  },
+  /** Appends the body of the last `open` to the file. */
+  download: (file: string): Promise<void> =>
+    finishDownload(present(download, 'an open download'), file, (bytes) => {
+      amount.bytes += bytes;
     }),
   verify: async (file: string): Promise<SnapshotFacts> => {
-    amount = { bytes: 0, bytesTotal: (await stat(file)).size };
+    amount = { bytes: 0, bytesTotal: null };
+    amount.bytesTotal = (await stat(file)).size;
     return verifySnapshot(counted(createReadStream(file, { highWaterMark: 1 << 20 })));
   },
 };

@@ -1,4 +1,4 @@
-/** Runs a download or a verification in a child process, and follows its progress. */
+/** Runs the downloads and verifications of a renewal in a child process, and follows them. */
 import type { Ms } from '../../base/brand.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import { type ChildService, createChildService } from '../../system/child-service.ts';
@@ -8,32 +8,34 @@ import type { Amount, SnapshotFunctions } from './snapshot-process.ts';
 const pollMs: Ms = 500;
 const workMsMax: Ms = 7 * 86_400_000;
 
-/** Takes the progress. It ends the work by throwing. */
+export type SnapshotProcess = ChildService<SnapshotFunctions>;
+
+/** Takes the progress. It ends the wait by throwing. */
 export type OnAmount = (amount: Amount) => Promise<void> | void;
 
-export async function inSnapshotProcess<T>(
-  work: (child: ChildService<SnapshotFunctions>) => Promise<T>,
-  onAmount: OnAmount,
-): Promise<T> {
-  const child = createChildService<SnapshotFunctions>({
+/** The process starts with the first call. Stopping it cancels its work. */
+export const createSnapshotProcess = (): SnapshotProcess =>
+  createChildService<SnapshotFunctions>({
     name: 'the snapshot process',
     file: workerFile('snapshot-process', import.meta.url),
     idleMs: workMsMax,
     callMsMax: workMsMax,
     megabytesMax: 512,
   });
-  const result = work(child);
+
+/** `result` is that of a call to `child`. */
+export async function followWork<T>(
+  child: SnapshotProcess,
+  result: Promise<T>,
+  onAmount: OnAmount,
+): Promise<T> {
   let isOver = false;
   const over = Promise.allSettled([result]).then(() => {
     isOver = true;
   });
-  try {
-    while (!isOver) {
-      await onAmount(await child.call('amount'));
-      await atMost(pollMs, over);
-    }
-    return await result;
-  } finally {
-    await child.stop();
+  while (!isOver) {
+    await onAmount(await child.call('amount'));
+    await atMost(pollMs, over);
   }
+  return result;
 }

@@ -1,4 +1,4 @@
-/** Takes Lotus from its old chain store to a verified snapshot, and back if that does not sync. */
+/** Carries out the steps of rules/switch-steps.ts, in this node's turn among the members. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
@@ -11,17 +11,32 @@ import {
   returnToOldStore,
 } from '../../daemons/lotus/chain-store.ts';
 import { isServing } from '../../daemons/readiness.ts';
-import { chainStateText, heightText } from '../../wording/chain-text.ts';
+import { heightText } from '../../wording/chain-text.ts';
 import { daemonCauseText } from '../../wording/daemon-text.ts';
 import { epochMsOf } from './chain-watch.ts';
+import { forgetSnapshot, readSnapshotNote, writeSnapshotNote } from './kept-snapshot.ts';
 import type { RenewalJob } from './renewal-job.ts';
+import { readF3 } from './renewal-questions.ts';
+import { offerOf } from './rules/snapshot-copy.ts';
+import {
+  balancerMs,
+  f3Warning,
+  giveUpSwitch,
+  type SwitchAction,
+  type SwitchFacts,
+  type SwitchStep,
+  startSwitch,
+  stepSwitch,
+} from './rules/switch-steps.ts';
 
 const pollMs: Ms = 500;
-/** A balancer needs a few checks to take a node out, and again to put it back. */
-const balancerMs: Ms = 4000;
-/** The new store is given up after this many epochs without progress on the fleet's chain. */
-const stillEpochsMax = 30;
 const reason = 'its chain store is being renewed';
+
+/** How a renewal has ended. The detail of one that is done is a warning. */
+export interface RenewalEnd {
+  readonly step: 'done' | 'failed';
+  readonly detail: string | null;
+}
 
 const sleep = ({ signal }: RenewalJob, ms: Ms): Promise<void> => wait(ms, undefined, { signal });
 
@@ -34,111 +49,100 @@ export async function checkNotLast({ members, watch }: RenewalJob): Promise<void
   );
 }
 
-/** Resolves when the old process has gone and `prepareStore` has moved on from these stages. */
-async function restartFrom(job: RenewalJob, stages: readonly string[]): Promise<void> {
-  const { daemon, repo } = job;
-  const how = { force: true, timeoutMs: 1, reason };
-  let hasAsked = false;
-  while (stages.includes(readRenewalNote(repo)?.stage ?? '')) {
-    job.checkWanted();
-    if (hasAsked) checkRunnable(job);
-    // The supervisor ignores a request while it prepares a start.
-    const { pid, state } = daemon.view();
-    if (!hasAsked || (pid !== null && state !== 'stopping')) await daemon.ask('restart', how);
-    hasAsked = true;
-    await sleep(job, pollMs);
+function factsOf({ daemon, repo, watch }: RenewalJob): SwitchFacts {
+  const view = daemon.view();
+  const failure = `${daemonCauseText(view.lastFailure?.cause)}: ${view.lastFailure?.detail}`;
+  return {
+    // A frozen agent has seen neither progress nor its lack, so only its own waits count.
+    elapsedMs: pollMs,
+    stage: readRenewalNote(repo)?.stage ?? null,
+    isWanted: view.desired !== 'stopped',
+    isRunning: view.state === 'running',
+    takesRestart: view.pid !== null && view.state !== 'stopping',
+    isServing: isServing(view),
+    alert: view.alertSince === null ? null : `Lotus failed, because ${failure}`,
+    chain: watch.report(),
+    epochMs: epochMsOf(view),
+  };
+}
+
+function show(job: RenewalJob, { state }: SwitchStep, { stage }: SwitchFacts): void {
+  const chain = job.watch.report();
+  if (state.failure !== null) job.show('restoring', { detail: state.failure.why });
+  else if (stage !== 'trial' && stage !== 'delete-old') job.show('importing');
+  else job.show('syncing', { detail: chain && heightText(chain.height, chain.epochsBehind) });
+}
+
+/** The plan goes first, so that no restart of the agent repeats a renewal that is given up. */
+async function goBack({ repo }: RenewalJob, deletesSnapshot: boolean): Promise<void> {
+  // The import may have filled the disk. Then a note can be written only once the snapshot is gone.
+  if (deletesSnapshot) await forgetSnapshot(repo);
+  else
+    await writeSnapshotNote(repo, { ...readSnapshotNote(repo), plan: null }).catch(
+      async (thrown) => {
+        if (readRenewalNote(repo)?.discardsOld) throw thrown;
+        await forgetSnapshot(repo);
+      },
+    );
+  await returnToOldStore(repo);
+}
+
+/** Keeps the snapshot for the next member of a round, or deletes it. Returns its warning. */
+async function passSnapshotOn({ repo, exchange }: RenewalJob): Promise<string | null> {
+  const { plan, copy } = readSnapshotNote(repo);
+  if (copy?.status === 'spare') return copy.warning;
+  if (plan?.keep && copy !== null)
+    await writeSnapshotNote(repo, { plan: null, copy: { ...copy, status: 'spare' } });
+  else await forgetSnapshot(repo);
+  const offer = offerOf(copy);
+  if (offer !== null) await exchange.release(offer);
+  return copy?.warning ?? null;
+}
+
+async function finish(job: RenewalJob): Promise<RenewalEnd> {
+  const warnings: (string | null)[] = [];
+  try {
+    warnings.push(await passSnapshotOn(job));
+    await keepNewStore(job.repo);
+  } catch (thrown) {
+    const detail = `the new chain store works, but the old one is left: ${errorText(thrown)}`;
+    return { step: 'failed', detail };
   }
+  const f3 = await readF3(job.daemon, job.signal);
+  warnings.push(f3 && f3Warning(f3, job.watch.report()?.height ?? 0));
+  return { step: 'done', detail: warnings.filter((text) => text !== null).join('; ') || null };
 }
 
-/** The supervisor heals a single crash, and raises its alert when that does not help. */
-function checkRunnable({ daemon }: RenewalJob): void {
-  const { alertSince, lastFailure } = daemon.view();
-  if (alertSince === null) return;
-  const why = `${daemonCauseText(lastFailure?.cause)}: ${lastFailure?.detail}`;
-  throw new AgentError('unavailable', `Lotus failed, because ${why}`);
+async function perform(job: RenewalJob, action: SwitchAction): Promise<void> {
+  if (action.type === 'go-back') return goBack(job, action.deletesSnapshot);
+  if (action.type === 'note-imported') return noteImported(job.repo);
+  if (action.type === 'restart')
+    await job.daemon.ask('restart', { force: true, timeoutMs: 1, reason });
+  await sleep(job, pollMs);
 }
 
-async function awaitAnswer(job: RenewalJob): Promise<void> {
-  while (job.daemon.view().state !== 'running') {
-    job.checkWanted();
-    checkRunnable(job);
-    await sleep(job, pollMs);
-  }
-}
-
-/** A fresh snapshot looks synced at once. Only new blocks on top show that its state is usable. */
-async function awaitSync(job: RenewalJob, snapshotHeight: number): Promise<void> {
-  let provenMs = 0;
-  let stillMs = 0;
+/** Goes on from the note's stage, also after a restart of the agent. */
+export async function finishSwitch(job: RenewalJob, note: RenewalNote): Promise<RenewalEnd> {
+  let step = stepSwitch(startSwitch(note), factsOf(job));
   for (;;) {
-    await awaitAnswer(job);
-    const view = job.daemon.view();
-    const chain = job.watch.report();
-    job.show('syncing', { detail: chain && heightText(chain.height, chain.epochsBehind) });
-    const isProven = chain?.state === 'synced' && chain.height > snapshotHeight && isServing(view);
-    provenMs = isProven ? provenMs + pollMs : 0;
-    // A fork is reported only once it has lasted an epoch.
-    if (provenMs > balancerMs + epochMsOf(view)) return;
-    stillMs = isProven || (chain?.state === 'behind' && chain.isMoving) ? 0 : stillMs + pollMs;
-    if (stillMs > stillEpochsMax * epochMsOf(view)) {
-      const why = chainStateText(chain?.state ?? 'silent');
-      throw new AgentError('timeout', `Lotus did not sync from the snapshot: it ${why}`);
-    }
-    await sleep(job, pollMs);
-  }
-}
-
-/** Returns on which store Lotus is left, as a sentence. */
-async function goBack(job: RenewalJob, { discardsOld }: RenewalNote, why: string): Promise<string> {
-  const isUntouched = readRenewalNote(job.repo)?.stage === 'ready';
-  if (discardsOld && !isUntouched) {
-    await returnToOldStore(job.repo);
-    return 'The old chain store was discarded';
-  }
-  job.show('restoring', { detail: why });
-  try {
-    // The import may have filled the disk, so that not even the note could be written.
-    await job.deleteDownload();
-    await returnToOldStore(job.repo);
-    await restartFrom(job, ['delete-new', 'put-back']);
-    await awaitAnswer(job);
-    return 'Lotus runs on its old chain store';
-  } catch (thrown) {
-    const obstacle = errorText(thrown) === why ? '' : ` (${errorText(thrown)})`;
-    return `The old chain store was kept for its next start${obstacle}`;
-  }
-}
-
-/** Goes on from the note's stage, also after a restart of the agent. Returns why it has failed. */
-export async function finishSwitch(job: RenewalJob, note: RenewalNote): Promise<string | null> {
-  try {
-    if (note.stage === 'delete-new' || note.stage === 'put-back')
-      throw new AgentError('stopped', 'the renewal was given up');
-    if (note.stage !== 'trial' && note.stage !== 'delete-old') {
-      job.show('importing');
-      await restartFrom(job, ['ready']);
-      await awaitAnswer(job);
-      await noteImported(job.repo);
-    }
-    job.show('syncing');
-    if (note.stage !== 'delete-old') await awaitSync(job, note.height);
-  } catch (thrown) {
+    const { state, action } = step;
+    if (action.type === 'fail') return { step: 'failed', detail: action.why };
+    show(job, step, factsOf(job));
+    if (action.type === 'keep-new') return finish(job);
+    const failure = await perform(job, action).then(() => null, errorText);
     job.signal.throwIfAborted();
-    return `${errorText(thrown)}. ${await goBack(job, note, errorText(thrown))}`;
+    const facts = factsOf(job);
+    step = failure === null ? stepSwitch(state, facts) : giveUpSwitch(state, facts, failure);
   }
-  return keepNewStore(job.repo).then(
-    () => null,
-    (thrown: unknown) => `the new chain store works, but the old one is left: ${errorText(thrown)}`,
-  );
 }
 
-/** Throws while the old store is untouched, and returns any later failure. */
+/** Throws while the old store is untouched. */
 export async function switchStore(
   job: RenewalJob,
   note: Omit<RenewalNote, 'stage'>,
   force: boolean,
-): Promise<string | null> {
-  let failure: string | null = null;
+): Promise<RenewalEnd> {
+  const { promise: end, resolve } = Promise.withResolvers<RenewalEnd>();
   async function whileDown(): Promise<void> {
     const wasServing = isServing(job.daemon.view());
     if (wasServing && !force) await checkNotLast(job);
@@ -148,9 +152,12 @@ export async function switchStore(
     if (wasServing && !force) await checkNotLast(job);
     job.checkWanted();
     await beginReplacing(job.repo, note);
-    failure = await finishSwitch(job, { ...note, stage: 'ready' });
+    resolve(await finishSwitch(job, { ...note, stage: 'ready' }));
   }
-  const whileWaiting = (detail: string): void => job.show('waiting', { detail });
+  function whileWaiting(detail: string): void {
+    job.checkWanted();
+    job.show('waiting', { detail });
+  }
   await job.restarts.inTurn('lotus', { reason, whileDown, whileWaiting });
-  return failure;
+  return end;
 }

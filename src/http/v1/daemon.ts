@@ -185,8 +185,15 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
       params,
       query: onNode,
       body: z.strictObject({
-        from: snapshotSource.optional().describe("A URL or a file; by default a member's snapshot"),
-        force: z.boolean().optional().describe("Renews even the fleet's last synced node"),
+        from: snapshotSource
+          .optional()
+          .describe("A URL or a file; by default `daemons.lotus.snapshot`, or a member's export"),
+        fromMember: z.boolean().optional().describe('Has a synced member export its chain'),
+        keep: z.boolean().optional().describe('Keeps the snapshot for the next member'),
+        force: z
+          .boolean()
+          .optional()
+          .describe('Renews even the last synced node, or from a stale or unconfirmed snapshot'),
         discardOld: z
           .boolean()
           .optional()
@@ -201,10 +208,11 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
       },
       handle: ({ params, query, body }, { request }) => {
         const { from = null, force = false, discardOld = false, confirm = false } = body;
+        const { fromMember = false, keep = false } = body;
         return ask(query.node, {
           type: 'renew',
           daemon: typeOf(params),
-          order: { from, force, discardOld, confirm },
+          order: { from, fromMember, keep, force, discardOld, confirm },
           caller: callerOf(request),
         });
       },

@@ -70,6 +70,12 @@ import * as operationMessages from '../../../src/wire/operation-message.ts';
 import { relayAnswerSchema, relaySchema } from '../../../src/wire/relay-message.ts';
 import { removalAnswerSchema, removalSchema } from '../../../src/wire/removal-message.ts';
 import * as searchMessages from '../../../src/wire/search-message.ts';
+import {
+  blocksAtSchema,
+  blocksWantedSchema,
+  snapshotNameSchema,
+  snapshotOfferSchema,
+} from '../../../src/wire/snapshot-message.ts';
 import { upkeepRequestSchema } from '../../../src/wire/upkeep-message.ts';
 import type { Decoders } from './decoder.ts';
 
@@ -91,6 +97,10 @@ const schemas = Object.entries<unknown>({
   memberQuestionSchema,
   chainServesSchema,
   chainExportSchema,
+  snapshotOfferSchema,
+  snapshotNameSchema,
+  blocksWantedSchema,
+  blocksAtSchema,
   editRequestSchema,
   editAnswerSchema,
   takeSchema,
@@ -222,7 +232,7 @@ export const slowFromPeers = (): Decoders => {
     answerSnapshotRequest: async (bytes) => {
       const donor = createSnapshotDonor(() => 1);
       const token = Buffer.from(
-        donor.offer({ url: '', authorization: null, tls: null }, 'member'),
+        donor.offer({ lotus: { url: '', authorization: null, tls: null } }, 'member'),
         'hex',
       );
       await donor.answer(

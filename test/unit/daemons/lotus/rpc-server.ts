@@ -29,7 +29,7 @@ export function lotusMethods(): Map<string, Answering> {
 
 /** The same for a node that follows a chain with a block in every second. */
 export function followingMethods(): Map<string, Answering> {
-  const tipsetAt = (Height: number, cid = `${Height}`): Answer => ({
+  const tipsetAt = (Height: number, cid = `${chainOf('main', Height).head.cid}`): Answer => ({
     result: { Height, Cids: [{ '/': cid }], Blocks: [{ Timestamp: Height }] },
   });
   return lotusMethods()

@@ -1,6 +1,6 @@
 /** The verification of snapshots, and their way from one content host to another. */
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -15,7 +15,7 @@ import { serve } from '../../../http-server.ts';
 import { blockOf, carOf, chainOf, serveExports } from './snapshots.ts';
 
 const { head, state, genesis, car } = chainOf('main');
-const facts = { genesis: `${genesis.cid}`, height: 7, bytes: car.length };
+const facts = { genesis: `${genesis.cid}`, height: 7, cids: [`${head.cid}`], bytes: car.length };
 const halves = [car.subarray(0, 100), car.subarray(100)];
 const verify = (...pieces: Uint8Array[]) => verifySnapshot(Readable.from(pieces));
 
@@ -29,7 +29,10 @@ test("it is read plain, and in frames of zstd with an index behind them, as Fore
 test("version 2 is read, with a large block of F3's data", async () => {
   const f3 = blockOf(Buffer.alloc(8_400_000));
   const metadata = blockOf({ Version: 2, HeadTipsetKey: [head.cid], F3Data: f3.cid });
-  expect(await verify(carOf([metadata, f3, head, state, genesis]))).toMatchObject({ height: 7 });
+  expect(await verify(carOf([metadata, f3, head, state, genesis]))).toMatchObject({
+    height: 7,
+    cids: facts.cids,
+  });
 });
 
 test('every cut and every damaged byte is refused', async () => {
@@ -67,8 +70,8 @@ async function startDonor(pieces: () => Iterable<Buffer>, sliceBytes = Infinity)
     return readFileSync(what.file);
   }
   const offer = (host = 'a') =>
-    donor.offer({ url: lotus.url, authorization: null, tls: null }, host);
-  return { offer, pull };
+    donor.offer({ lotus: { url: lotus.url, authorization: null, tls: null } }, host);
+  return { offer, pull, donor, dir };
 }
 
 test('a pull survives a lost answer, and its parts are small under the send limit', async () => {
@@ -88,7 +91,39 @@ test('an export that Lotus gives up is an error, and frees the donor for the nex
   });
   const token = offer();
   expect(() => offer('b')).toThrow('to another member');
-  await expect(pull(randomBytes(16).toString('hex'))).rejects.toThrow('has ended the export');
+  await expect(pull(randomBytes(16).toString('hex'))).rejects.toThrow('has ended the offer');
   await expect(pull(token)).rejects.toThrow('gave up the export');
   expect(offer('b')).not.toBe(token);
+});
+
+test('an abandoned export is read to its end before the next one begins', async () => {
+  const piece = randomBytes(1 << 20);
+  const ends: number[] = [];
+  let exports = 0;
+  const { offer, pull } = await startDonor(function* () {
+    const number = ++exports;
+    // The first is much larger than the buffers of a socket.
+    for (let count = 0; count < (number === 1 ? 24 : 1); count++) yield piece;
+    ends.push(number);
+  });
+  await new Promise<void>((resolve) => {
+    pull(offer(), () => resolve()).catch(() => undefined);
+  });
+  expect(ends).toEqual([]);
+  await pull(offer());
+  expect(ends).toEqual([1, 2]);
+});
+
+test('a file is continued where the last pull ended, beside an export', async () => {
+  const { offer, pull, donor, dir } = await startDonor(() => halves, 5);
+  writeFileSync(join(dir, 'verified'), car);
+  offer('a');
+  const token = donor.offer({ file: join(dir, 'verified') }, 'b');
+  writeFileSync(join(dir, token), car.subarray(0, 100));
+  let sentBytes = 0;
+  const file = await pull(token, ({ length }) => {
+    sentBytes += length - 1;
+  });
+  expect(file).toEqual(car);
+  expect(sentBytes).toBe(car.length - 100);
 });

@@ -1,5 +1,13 @@
 /** The replacement of a chain store, interrupted before each of its changes to the disk. */
-import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
@@ -83,4 +91,17 @@ test('an old store whose note is lost is never overwritten', async () => {
   await startLotus();
   rmSync(join(repo, 'bellwether-renewal.json'));
   await expect(store.beginReplacing(repo, note)).rejects.toThrow('left from an earlier renewal');
+});
+
+test("a store's size counts each file once, and nothing that a link leads out to", async () => {
+  disk.changesLeft = Infinity;
+  rmSync(repo, { recursive: true });
+  const megabyte = 'x'.repeat(1e6);
+  write([
+    ['datastore/splitstore/hot.badger.1/000001.sst', megabyte],
+    ['elsewhere/000002.sst', megabyte],
+  ]);
+  symlinkSync('hot.badger.1', join(repo, 'datastore/splitstore/hot.badger'));
+  symlinkSync(join(repo, 'elsewhere'), join(repo, 'datastore/splitstore/markset.badger'));
+  expect((await store.storeBytesOf(repo)) / 1e6).toBeCloseTo(1, 1);
 });

@@ -31,13 +31,13 @@ export const carOf = (blocks: readonly Block[]): Buffer =>
     ...blocks.map(sectionOf),
   ]);
 
-/** A head at height 7 with its state, directly on the genesis of this network. */
-export function chainOf(network: string) {
+/** A head with its state, directly on the genesis of this network. */
+export function chainOf(network: string, headHeight = 7, branch = 0) {
   const state = blockOf({ network });
-  const header = (parent: Block, height: number): Block =>
-    blockOf([0, 0, 0, 0, 0, [parent.cid], 0, height, state.cid]);
+  const header = (parent: Block, height: number, miner = 0): Block =>
+    blockOf([miner, 0, 0, 0, 0, [parent.cid], 0, height, state.cid]);
   const genesis = header(state, 0);
-  const head = header(genesis, 7);
+  const head = header(genesis, headHeight, branch);
   return { head, state, genesis, car: carOf([head, state, genesis]) };
 }
 
