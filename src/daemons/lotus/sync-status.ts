@@ -63,9 +63,11 @@ export function syncViewOf(probe: SyncProbe): SyncView {
   const failed =
     forestStatus === 'Error' ||
     (working.length === 0 && (probe.activeSyncs?.at(-1)?.stage ?? 0) === stageErrored);
+  // A state migration blocks the syncs near the head, and Lotus queues later heads behind them.
   const loads =
     download !== null ||
-    (!there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing'));
+    (!there &&
+      (working.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing'));
   // With a clock that is far behind, the head's age says nothing.
   const isDated = head.timestampS - probe.nowS <= syncedEpochsMax * probe.blockDelayS;
   const status = there && isDated && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';
