@@ -65,6 +65,9 @@ export const stuck = 'stuck';
 /** Problem code for a daemon that answers, but much too slowly. */
 export const slow = 'slow';
 
+/** Problem code for a Lotus wallet whose pending messages wait for one that was never sent. */
+export const nonceGap = 'nonce-gap';
+
 /** Problem code for a state that the comparison with the other members' chains has found. */
 export const chainProblem = (state: string): string => `chain-${state}`;
 
@@ -114,6 +117,8 @@ export interface DaemonAdapter {
   matches(argv: readonly string[]): boolean;
   /** Repairs the folder before anything reads it. Throws a `CauseError` with the remedy. */
   mend?(folder: string): Promise<void>;
+  /** The size of the data that a long start writes. Its growth is progress, without /proc. */
+  storedBytesIn?(folder: string): Promise<number>;
   /** The peer id that the folder holds, or null. A start is refused if it has changed. */
   identityIn?(folder: string): string | null;
   /**

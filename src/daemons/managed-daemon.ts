@@ -19,6 +19,7 @@ import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, homeDirOf } from './daemon-context.ts';
 import type { NextOptions } from './edited-options.ts';
 import { exitReason, howOf } from './exit-reason.ts';
+import { watchGrowth } from './growth.ts';
 import { rememberHome } from './known-home.ts';
 import { limitHitBy } from './limits.ts';
 import { createOutputLog } from './output-log.ts';
@@ -50,6 +51,8 @@ const shutdownAskMs = 1500;
 const stopExtraMs = 4500;
 const tailLines = 40;
 const adoptRetryMs = 1000;
+/** How often a daemon's data is measured within the time that a start may take without progress. */
+const measurementsPerStart = 20;
 
 export interface ManagedDeps extends StartParts {
   readonly adapter: DaemonAdapter & BinaryChoice;
@@ -121,6 +124,10 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   );
   const folder = homeDirOf(options, runFolder);
   const binaries = (): readonly string[] => adapter.binariesFor?.(folder) ?? adapter.binaries;
+  const { storedBytesIn } = adapter;
+  const growth =
+    storedBytesIn &&
+    watchGrowth(() => storedBytesIn(folder), policy.readyMsMax / measurementsPerStart);
   const reservations = createPortReservations();
   const { nextOptions = async () => ({ options, withheld: [] }) } = deps;
   const conditions = watchStartConditions({
@@ -282,7 +289,8 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     prober.probeInBackground(at, (finding) => {
       const answer = finding === null ? 'silent' : finding.ready ? 'ready' : 'busy';
       limit = limitHitBy(pid, options.limits?.files ?? null);
-      const progress = finding === null ? diskWork(pid) : finding.progress;
+      const work = (): string | null => diskWork(pid) ?? growth?.(nowMs()) ?? null;
+      const progress = finding === null ? work() : finding.progress;
       post({ type: 'checked', pid, answer, progress, limit });
     });
   }

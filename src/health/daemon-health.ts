@@ -7,6 +7,7 @@ import type { Ms } from '../base/brand.ts';
 import {
   chainProblem,
   type DaemonView,
+  nonceGap,
   outdated,
   outdatedEverywhere,
   type Problem,
@@ -65,11 +66,13 @@ const serious = [
   'leader-disconnected',
   outdated,
   outdatedEverywhere,
+  nonceGap,
 ];
 const lastingMs: Ms = 30_000;
 /** By default, a follower hears a peer every 15 s, and misses it only after 30 s. */
 const externalAloneMs: Ms = 18_000;
 const remedies = new Map([
+  [nonceGap, 'send a message with that nonce; see `lotus mpool pending --local`'],
   ['leader-disconnected', 'check that one runs, the swarm port and the secret'],
   [
     'pins-failed',
@@ -101,10 +104,12 @@ function findingsAfter(forMs: Ms, problem: Problem, view: DaemonView): Finding[]
     return [{ code: 'daemon-restarting', detail: `it waits for its turn: ${detail}` }];
   const isAlone = code === 'leader-disconnected';
   const afterMs = isAlone && view.mode === 'external' ? externalAloneMs : lastingMs;
-  if (forMs < afterMs || !serious.includes(code) || waits) return [findingOf(problem)];
+  // A user's message says nothing about the node, so it costs no points.
+  const priced = code === nonceGap ? [] : [findingOf(problem)];
+  if (forMs < afterMs || !serious.includes(code) || waits) return priced;
   const remedy = remedies.get(code);
   return [
-    findingOf(problem),
+    ...priced,
     { code: 'daemon-problem-lasts', detail: remedy ? `${detail}; ${remedy}` : detail },
   ];
 }

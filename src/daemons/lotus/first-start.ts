@@ -19,6 +19,8 @@ const noteSchema = z.object({
   done: z.array(z.string()),
   /** The sources that the last start was given, by flag, until they are imported. */
   pending: z.record(z.string(), z.string()),
+  /** Its head was the genesis when it last answered, so an import can set nothing back. */
+  isAtGenesis: z.boolean().optional(),
 });
 export type StartNote = z.infer<typeof noteSchema>;
 
@@ -62,6 +64,13 @@ export async function flagsOfStart(folder: string, note: StartNote, given: Flags
 
 export const isImporting = (folder: string): boolean =>
   Object.keys(readStartNote(folder)?.pending ?? {}).length > 0;
+
+export async function noteHeight(folder: string, height: number): Promise<void> {
+  const note = readStartNote(folder);
+  const isAtGenesis = height === 0;
+  if (note !== null && isAtGenesis !== (note.isAtGenesis ?? false))
+    await writeNote(folder, { ...note, isAtGenesis });
+}
 
 export async function finishImports(folder: string): Promise<void> {
   const note = readStartNote(folder);

@@ -6,7 +6,7 @@ import { readStored } from '../../system/stored-file.ts';
 import type { DaemonContext, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { readRenewalNote } from './chain-store.ts';
-import { flagsOfStart, located, readStartNote } from './first-start.ts';
+import { flagsOfStart, located, readStartNote, type StartNote } from './first-start.ts';
 import { forestConfig, programsIn } from './node-folder.ts';
 import {
   argumentsOf,
@@ -91,13 +91,13 @@ export async function prepareNode(context: DaemonContext): Promise<Launch> {
         'daemons.lotus.binary to Lotus, or give Forest another daemons.lotus.folder',
     );
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  const note = readStartNote(folder) ?? {
+  const note: StartNote = readStartNote(folder) ?? {
     made: options.folder === undefined || !held.includes('lotus') || isFromFirstRelease(folder),
     done: [],
     pending: {},
   };
-  // An import would set back the head of the chain that an operator's repo already has.
-  const hasChain = !note.made && existsSync(join(folder, 'datastore/chain'));
+  // An import would set back the head of a chain, and a failing one would keep its node down.
+  const hasChain = existsSync(join(folder, 'datastore/chain')) && !note.isAtGenesis;
   const keepsChain = hasChain && note.pending['import-snapshot'] === undefined;
   const snapshot = keepsChain || given.flags['import-chain'] ? undefined : options.snapshot;
   const flags = await flagsOfStart(folder, note, { 'import-snapshot': snapshot, ...given.flags });

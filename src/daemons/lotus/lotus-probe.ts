@@ -173,7 +173,7 @@ function balanceOf(wallets: readonly Wallet[] | null): string {
 function whyBehind({ download, height }: LotusProbe, { nodeType }: LotusStock): string {
   if (download !== null) return `; it is downloading a snapshot: ${download}`;
   if (nodeType === 'forest' || height !== 0) return '';
-  return "; it is at genesis and needs a snapshot ('daemon renew lotus' or daemons.lotus.snapshot)";
+  return "; it is at genesis: set daemons.lotus.snapshot, or fetch one with 'daemon renew lotus'";
 }
 
 const attoPerFil = 10n ** 18n;

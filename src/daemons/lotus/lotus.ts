@@ -11,8 +11,8 @@ import type { BinaryChoice } from '../binaries.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Cause } from '../supervise/api.ts';
 import { filecoinStopMs } from '../timeouts.ts';
-import { prepareStore, readRenewalNote } from './chain-store.ts';
-import { finishImports, isImporting } from './first-start.ts';
+import { prepareStore, readRenewalNote, storeBytesOf } from './chain-store.ts';
+import { finishImports, isImporting, noteHeight } from './first-start.ts';
 import { prepareNode, programOf } from './launch.ts';
 import { type LotusProbe, lotusFinding, probeLotus } from './lotus-probe.ts';
 import { endpointOf, programsIn } from './node-folder.ts';
@@ -76,7 +76,11 @@ export function createLotus(): DaemonAdapter & BinaryChoice {
     const { rpc, head } = opened;
     const known = await session.stock(rpc);
     const probe = await probeLotus(rpc, head, { ...known, nowS: Math.floor(Date.now() / 1000) });
-    const finding = lotusFinding(probe, known, `${client.url}/rpc/v1`);
+    const found = lotusFinding(probe, known, `${client.url}/rpc/v1`);
+    // A node that is behind does not know the current nonces.
+    const gaps = probe.sync.status === 'synced' ? await session.nonceGaps(rpc, known) : [];
+    const finding: Finding = { ...found, problems: [...found.problems, ...gaps] };
+    if (context !== null && probe.height !== null) await noteHeight(context.folder, probe.height);
     if (context === null || !isImporting(context.folder)) return finding;
     if (hasImported(context, probe)) await finishImports(context.folder);
     // Forest reports no progress while it converts a snapshot, so that must not count as a stall.
@@ -100,6 +104,7 @@ export function createLotus(): DaemonAdapter & BinaryChoice {
     matches: ([program = '', ...args]) =>
       basename(program) === 'forest' || (basename(program) === 'lotus' && args.includes('daemon')),
     mend: prepareStore,
+    storedBytesIn: storeBytesOf,
     prepare: (context) => {
       firstHeight = null;
       return prepareNode(context);

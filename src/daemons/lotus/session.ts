@@ -4,11 +4,14 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { Problem } from '../api.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { type LotusStock, probeHead, takeLotusStock } from './lotus-probe.ts';
 import { createLotusRpc, type LotusRpc } from './lotus-rpc.ts';
+import { findNonceGaps } from './nonce-gaps.ts';
 
 const stockEveryMs: Ms = 5000;
+const gapsEveryMs: Ms = 15_000;
 const refusalKeptMs: Ms = 60_000;
 const walletRefusalKeptMs: Ms = 600_000;
 /** Refused for a read-only token, and if no wallet is the default. */
@@ -22,11 +25,13 @@ export interface Session {
   open(signal: AbortSignal): Promise<{ rpc: LotusRpc; head: Head }>;
   /** The values that rarely change. */
   stock(rpc: LotusRpc): Promise<LotusStock>;
+  nonceGaps(rpc: LotusRpc, stock: LotusStock): Promise<readonly Problem[]>;
 }
 type Head = Awaited<ReturnType<typeof probeHead>>;
 
 export function createSession(client: DaemonClient): Session {
   let known: { readonly stock: LotusStock; readonly untilMs: Ms } | null = null;
+  let gaps: { readonly problems: readonly Problem[]; readonly untilMs: Ms } | null = null;
   let refusal: { readonly error: AgentError; readonly untilMs: Ms } | null = null;
   const refusedCalls = new Map<string, { code: number; text: string; untilMs: Ms }>();
 
@@ -64,6 +69,15 @@ export function createSession(client: DaemonClient): Session {
       if (known === null || performance.now() >= known.untilMs)
         known = { stock: await takeLotusStock(rpc), untilMs: performance.now() + stockEveryMs };
       return known.stock;
+    },
+    nonceGaps: async (rpc, { nodeType, wallets }) => {
+      if (nodeType !== 'lotus' || wallets === null) return [];
+      if (gaps === null || performance.now() >= gaps.untilMs) {
+        const addresses = wallets.map(({ address }) => address);
+        const problems = await findNonceGaps(rpc, addresses);
+        gaps = { problems, untilMs: performance.now() + gapsEveryMs };
+      }
+      return gaps.problems;
     },
   };
 }

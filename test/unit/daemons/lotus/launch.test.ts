@@ -118,7 +118,22 @@ describe('imports', () => {
     await probe('lotus');
     rmSync(snapshot);
     expect(await argsOf('lotus', { snapshot })).toEqual(plain);
+    expect(await argsOf('lotus', { snapshot: url })).toEqual(plain);
+  });
+
+  test('a snapshot that is added later is imported only at genesis', async () => {
+    const atGenesis = { result: { Height: 0, Blocks: [{ Timestamp: 1 }] } };
+    await prepare('lotus');
+    makeRepo('');
+    expect(await argsOf('lotus', { snapshot: url })).toEqual(plain);
+    await probe('lotus', lotusMethods().set('Filecoin.ChainHead', atGenesis));
     expect(await argsOf('lotus', { snapshot: url })).toContain(`--import-snapshot=${url}`);
+    await prepare('lotus');
+    await probe('lotus');
+    for (const snapshot of [url, '/absent.car'])
+      expect(await argsOf('lotus', { snapshot })).toEqual(plain);
+    const settings = { 'import-snapshot': url };
+    expect(await argsOf('lotus', { settings })).toContain(`--import-snapshot=${url}`);
   });
 
   test.each(['import-snapshot', 'import-chain'])('%s and its flags act once', async (flag) => {

@@ -325,6 +325,33 @@ test('a Lotus at genesis names the snapshot setting', async () => {
   expect(problems.at(-1)?.text).toContain('daemons.lotus.snapshot');
 });
 
+test('a nonce gap is a problem that costs no points, and an incident once it lasts', async () => {
+  const checks = (OK: boolean, nextNonce: number) => [
+    { Code: 6, OK: false, Hint: null },
+    { Code: 10, OK, Hint: { nextNonce } },
+  ];
+  const pending: Record<string, unknown> = {
+    f01: [checks(true, 3), checks(false, 4)],
+    f02: [checks(true, 7)],
+    f03: null,
+  };
+  const node = await startNode(lotusMethods(), {
+    ...synced,
+    ...wallet({ f01: '1', f02: '1', f03: '1' }, 'f01'),
+    'Filecoin.MpoolCheckPendingMessages': ([address]) => ({ result: pending[String(address)] }),
+  });
+  const finding = await node.look();
+  const text = 'messages of f01 wait for the missing nonce 4';
+  expect(finding.problems).toEqual([{ code: 'nonce-gap', text }]);
+  const view = { ...offView('lotus'), state: 'running', mode: 'external', finding } as const;
+  const { judge } = createDaemonEvaluator();
+  const findings = [0, 30_000].map((atMs) => judge([view], 'master', atMs)[0]?.facts.findings);
+  expect(findings).toEqual([
+    [],
+    [{ code: 'daemon-problem-lasts', detail: expect.stringContaining(text) }],
+  ]);
+});
+
 test("Lotus is not asked Forest's methods", async () => {
   const node = await startNode(lotusMethods(), synced);
   await node.look();

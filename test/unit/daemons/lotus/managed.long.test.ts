@@ -1,5 +1,5 @@
 /** A managed Filecoin node from its first start to its stop, with a stand-in for Lotus. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -11,6 +11,12 @@ import type { DaemonOptions } from '../../../../src/daemons/options.ts';
 import { timeoutsOf } from '../../../../src/daemons/timeouts.ts';
 import { readStored } from '../../../../src/system/stored-file.ts';
 import { createSystemClock } from '../../../../src/system/system-clock.ts';
+
+// As on macOS, which has no /proc.
+vi.mock(import('../../../../src/daemons/proc.ts'), async (original) => ({
+  ...(await original()),
+  diskWork: () => null,
+}));
 
 let root: string;
 let home: string;
@@ -34,14 +40,14 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
 });
 
-async function start(settings: DaemonOptions['settings'] = {}): Promise<void> {
+async function start(settings: DaemonOptions['settings'] = {}, readyMs = 600_000): Promise<void> {
   const adapter = createLotus();
   const timing = { coolDownMs: 60_000, unresponsiveMs: 10_000, checkMs: 100 };
   daemon = createManagedDaemon({
     adapter,
     options: { snapshot: 'https://snapshots.example/latest', settings },
     runFolder: root,
-    policy: supervisionPolicyOf(timing, timeoutsOf(adapter)),
+    policy: supervisionPolicyOf(timing, { ...timeoutsOf(adapter), readyMs }),
     checkMs: timing.checkMs,
     clock: createSystemClock(),
     prng: createPrng(1),
@@ -76,6 +82,24 @@ test('a running import is named, and a stop interrupts it', async () => {
   await expect.poll(() => daemon.view().checkError).toContain('it is importing');
   await daemon.stop({ leave: false });
   expect([daemon.view().state, steps().at(-1)]).toEqual(['stopped', 'interrupted']);
+});
+
+test('without /proc, an import goes on while its store grows, and ends when that stops', async () => {
+  const readyMs = 4000;
+  writeFileSync(join(home, 'hold'), '');
+  await start({}, readyMs);
+  const file = join(home, 'datastore/chain/000002.sst');
+  await expect.poll(() => readStored(file)).toBe('');
+  const pieces = (3 * readyMs) / 100;
+  let written = 0;
+  function grow(): number {
+    appendFileSync(file, Buffer.alloc(8192, 1));
+    written += 1;
+    return written;
+  }
+  await expect.poll(grow, { interval: 100, timeout: 60_000 }).toBe(pieces);
+  expect([daemon.view().state, steps()]).toEqual(['starting', ['import']]);
+  await expect.poll(steps, { timeout: 60_000 }).toContain('interrupted');
 });
 
 test('one that never answered is killed long before its five minutes are over', async () => {
