@@ -33,6 +33,7 @@ import { parseWholeNumber, waitMs } from '../option-values.ts';
 import { restartAll } from '../restart-all.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
+import { walletLines } from '../wallet-lines.ts';
 import { addRenewCommand } from './daemon-renew.ts';
 
 const followEveryMs = 500;
@@ -132,6 +133,7 @@ function daemonText(view: Daemon): string {
     ['pending', pendingRestart.length === 0 ? null : `a restart: ${pendingRestart.join(', ')}`],
     ['says', finding === null ? null : `${finding.detail} (${view.findingAt})`],
     ['renewal', view.renewal ? renewalText(view.renewal) : null],
+    ...walletLines(view).map((text): [string, string] => ['wallet', text]),
     ['gets', shareOf(view)],
     ['check', view.checkError],
     ['heal', view.mode === 'managed' ? (view.autoHeal ? 'on' : 'off') : null],

@@ -103,16 +103,16 @@ export function addDoctorCommand(program: Command, act: Act): void {
         let folder = dataFolder;
         while (!existsSync(folder)) folder = dirname(folder);
         const { checkEncoding } = await import('../legacy/malformed-pins.ts');
+        const listening = { tcp: listeningPorts(), udp: listeningPorts('udp') };
+        const listing = client.listDaemons().catch(() => null);
         const [machine, cluster, encoding, page, listed] = await Promise.all([
-          checkMachine({
-            env: io.env,
-            folder,
-            listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
-          }),
+          listing.then((found) =>
+            checkMachine({ env: io.env, folder, listening, daemons: found?.daemons ?? [] }),
+          ),
           checkCluster(client),
           checkEncoding(client),
           client.getStatus().catch(() => null),
-          client.listDaemons().catch(() => null),
+          listing,
         ]);
         const daemons = listed?.daemons.filter(({ mode }) => mode !== 'off') ?? [];
         const used = page?.content?.engine;

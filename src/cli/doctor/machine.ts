@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
+import type { Daemon } from '../../client/index.ts';
 import {
   filecoinAdvice,
   findBinary,
@@ -79,26 +80,41 @@ function isDivergingCluster(type: DaemonType, version: string): boolean {
   return number.localeCompare('1.1.2', 'en', { numeric: true }) < 0;
 }
 
-async function programFinding(type: DaemonType, env: Io['env']): Promise<Finding> {
+function versionFinding(type: DaemonType, what: string, path: string, version: string): Finding {
+  const detail = `${path}: ${version}`;
+  if (!isDivergingCluster(type, version)) return fine(what, detail);
+  return problem(
+    what,
+    `${detail}; before 1.1.2, pinsets can diverge when a pin is removed and added again`,
+    `${installAdvice('--no-path')}, then restart the daemon`,
+  );
+}
+
+type DaemonInUse = Pick<Daemon, 'type' | 'state' | 'binary' | 'finding'>;
+
+async function programFinding(
+  type: DaemonType,
+  env: Io['env'],
+  daemons: readonly DaemonInUse[],
+): Promise<Finding> {
   const what = `program ${programs[type].join(' or ')}`;
+  // The agent has its own PATH and the setting `binary`. It may be remote, so its path is not run.
+  const { binary, finding, state } = daemons.find((one) => one.type === type) ?? {};
+  const runs = state === 'running' || state === 'starting';
+  if (binary && runs)
+    return versionFinding(type, what, binary, finding?.version ?? 'used by the agent');
   let path: string;
   try {
     path = findBinary(programs[type], undefined, env);
   } catch (thrown) {
+    if (binary) return fine(what, `${binary}: last used by the agent`);
     const install = type === 'lotus' ? filecoinAdvice : installAdvice();
     const remedy = `${install}; nothing to do where this node shall not run it`;
     return { state: 'missing', what, detail: asAgentError(thrown).message, remedy };
   }
   try {
     const stdout = await runExecutable(path, ['--version'], { timeoutMs: versionMsMax });
-    const version = stdout.trim().split('\n')[0] ?? '';
-    const detail = `${path}: ${version}`;
-    if (!isDivergingCluster(type, version)) return fine(what, detail);
-    return problem(
-      what,
-      `${detail}; before 1.1.2, pinsets can diverge when a pin is removed and added again`,
-      `${installAdvice('--no-path')}, then restart the daemon`,
-    );
+    return versionFinding(type, what, path, stdout.trim().split('\n')[0] ?? '');
   } catch (thrown) {
     return problem(what, errorText(thrown), 'reinstall it, or remove it from PATH');
   }
@@ -179,8 +195,10 @@ export async function checkMachine(options: {
   readonly env: Io['env'];
   readonly folder: string;
   readonly listening: Listening;
+  /** Those of the running agent. */
+  readonly daemons?: readonly DaemonInUse[];
 }): Promise<Finding[]> {
-  const { env, folder, listening } = options;
+  const { env, folder, listening, daemons = [] } = options;
   const node = process.versions.node;
   // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
@@ -193,7 +211,7 @@ export async function checkMachine(options: {
     ...fileSystemFindings(folder, fileSystemType),
     ...(interfaces === null ? [] : [problem('network interfaces', interfaces, netlinkRemedy)]),
     ...(await watchdogFindings()),
-    ...daemonTypes.map((type) => programFinding(type, env)),
+    ...daemonTypes.map((type) => programFinding(type, env, daemons)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);
 }

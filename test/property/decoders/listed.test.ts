@@ -117,6 +117,7 @@ const own: Readonly<Record<string, string>> = {
   'mcp/tools.ts': 'JSON that it has just written',
   'cli/passphrase.ts': "the user's own key file; what is no text counts as random bytes",
   'cli/sync/file-cache.ts': 'a cache that this command wrote; a damaged one counts as empty',
+  'cli/wallet-lines.ts': 'facts that an adapter wrote, parsed under a catch',
   'cli/commands/index-transfer.ts': 'only whether it is JSON; the agent reads it',
   'client/attempt.ts': 'answers of the agent that the caller chose',
   'client/error.ts': 'answers of the agent that the caller chose',

@@ -47,6 +47,21 @@ test('programs with their versions, missing ones with what gets them, broken one
   expect(about('lotus')?.remedy).toContain('official release');
 });
 
+test.for(['running', 'stopped'] as const)(
+  'the program of a %s daemon is not missing',
+  async (state) => {
+    const daemons = [{ type: 'lotus', state, binary: '/opt/lotus', finding: null }] as const;
+    const listening = { tcp: new Set<number>(), udp: new Set<number>() };
+    const env = { BELLWETHER_DAEMONS_DIR: folder, PATH: '' };
+    const found = await checkMachine({ env, folder, listening, daemons });
+    expect(found.find(({ what }) => what.startsWith('program lotus'))).toMatchObject({
+      state: 'ok',
+      detail: expect.stringContaining('/opt/lotus'),
+      remedy: null,
+    });
+  },
+);
+
 test('the installer is named by a path that works from any folder', async () => {
   const script = join(import.meta.dirname, '../../../../scripts/install-daemons');
   const missing = (await look()).filter(({ state }) => state === 'missing');

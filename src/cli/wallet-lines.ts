@@ -1,0 +1,23 @@
+/** The wallets of a Filecoin node, as `daemon status` shows them. */
+import { z } from 'zod';
+import type { Daemon } from '../client/index.ts';
+
+const walletsSchema = z.array(
+  z.object({ address: z.string(), balance: z.string(), default: z.boolean() }),
+);
+
+function walletsIn(fact: unknown): z.infer<typeof walletsSchema> | null {
+  try {
+    return walletsSchema.parse(JSON.parse(String(fact)));
+  } catch {
+    return null;
+  }
+}
+
+export function walletLines({ type, finding }: Pick<Daemon, 'type' | 'finding'>): string[] {
+  if (type !== 'lotus' || finding?.facts.wallets === undefined) return [];
+  const wallets = walletsIn(finding.facts.wallets);
+  if (wallets === null) return ['unavailable; listing them takes a token that may write'];
+  if (wallets.length === 0) return ['none'];
+  return wallets.map((one) => `${one.address}: ${one.balance}${one.default ? ' (default)' : ''}`);
+}
