@@ -1,5 +1,6 @@
 /** Passes each call of an API or an operation to the service that owns it. */
 import { present } from '../base/assert.ts';
+import type { Ms } from '../base/brand.ts';
 import { forwardReads } from '../content/forward-reads.ts';
 import { passEdits } from '../names/edit-rpc.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
@@ -11,6 +12,9 @@ import type { Context } from './context.ts';
 import { editPortsOf } from './edit-ports.ts';
 import { ownProposalTimeoutMs, type Services } from './services.ts';
 
+/** An agent that can't join has nothing to compare its Filecoin chain with. */
+const joinMsMax: Ms = 30_000;
+
 const notJoined: Readiness = {
   ready: false,
   unmet: ['joined', 'catalog-replayed', 'leader-known'],
@@ -20,6 +24,7 @@ const notJoined: Readiness = {
 
 export function createFacade(context: Context, services: Services): Facade {
   const { config, events } = context;
+  const madeMs: Ms = performance.now();
   const { joined, node, view, health, replication, daemons, access } = services;
   const copies = (): Replication => joined(replication);
   const runningView = (): NodeView | null => (context.stopping.aborted ? null : view.current());
@@ -109,6 +114,8 @@ export function createFacade(context: Context, services: Services): Facade {
     nextEvent: events.nextSeq,
     onEvent: events.onNumbered,
     daemons,
+    isChainCompared: () =>
+      services.filecoin.current()?.isCompared() ?? performance.now() - madeMs >= joinMsMax,
     askDaemons: async (member, request) => joined(services.askDaemons)(member, request),
     resources: () => health.current()?.resources() ?? null,
     mesh: () => health.current()?.meshReport() ?? null,

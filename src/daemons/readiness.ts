@@ -44,12 +44,18 @@ export function readinessOf(daemon: DaemonView, kubo: DaemonView): Answer<'Daemo
   return { ready: unmet.length === 0, unmet };
 }
 
-/** A balancer should also avoid a slow daemon. For the fleet's restarts, that one still serves. */
+/**
+ * A balancer should also avoid a slow daemon, and a Lotus whose chain is yet to be compared. For
+ * the fleet's restarts, those still serve.
+ */
 export function balancerReadinessOf(
   daemon: DaemonView,
   kubo: DaemonView,
+  isChainCompared: boolean,
 ): Answer<'DaemonReadiness'> {
   const { unmet } = readinessOf(daemon, kubo);
+  if (daemon.type === 'lotus' && unmet.length === 0 && !isChainCompared)
+    return { ready: false, unmet: ['chain'] };
   const used = daemon.type.startsWith('ipfs_cluster_') ? [daemon, kubo] : [daemon];
   const isSlow = used.some(({ finding }) => finding?.problems.some(({ code }) => code === slow));
   return isSlow && unmet.length === 0

@@ -76,6 +76,8 @@ export interface Agent extends CatalogReader, Pick<PinDeps, 'clusterWallMs' | 'r
   tasks(): Task[];
   /** The daemons on this machine; its views come from memory. */
   readonly daemons: Pick<DaemonServices, 'views' | 'one' | 'follows' | 'followTemplate'>;
+  /** False while a Filecoin node that has just started, or whose agent has, may be on a fork. */
+  isChainCompared(): boolean;
   /** The daemons of any member. Throws `unavailable` before the agent has joined. */
   readonly askDaemons: AskDaemons;
   /** This machine's resource usage as last read; null before the first reading. */

@@ -3,12 +3,14 @@ import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { Daemon, DaemonView } from '../../daemons/api.ts';
 import { withClient } from '../../daemons/daemon-client.ts';
+import { unavailable } from '../../daemons/lotus/lotus-probe.ts';
 import { createLotusRpc, type LotusRpc } from '../../daemons/lotus/lotus-rpc.ts';
 import { isRenewing } from '../../daemons/readiness.ts';
 import type { ChainReport } from '../../wire/chain-report.ts';
 import type { Restarts } from '../restarts.ts';
-import { readGenesis, readMarks } from './chain-reader.ts';
+import { readGenesis, readMarks, readPeerIds, readUpgrades } from './chain-reader.ts';
 import { changeLinks, readAddresses } from './peering.ts';
+import type { RollCall } from './roll-call.ts';
 import { createChainJudge } from './rules/chain-judge.ts';
 import { createLinkPlanner } from './rules/links.ts';
 
@@ -17,6 +19,7 @@ export interface ChainWatchDeps {
   readonly restarts: Pick<Restarts, 'inTurn'>;
   /** The reports of the other members whose nodes answer. */
   readonly others: () => readonly ChainReport[];
+  readonly rollCall: () => RollCall;
   readonly hasContentHost: () => boolean;
   readonly signal: AbortSignal;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -28,11 +31,15 @@ export interface ChainWatch {
   report(): ChainReport | null;
   /** The last one that the node has told, also while it is down. */
   genesis(): string | null;
+  /** Whether the report's state takes the other members' chains into account. */
+  isCompared(): boolean;
 }
 
 interface Reading extends Pick<ChainReport, 'genesis' | 'height' | 'marks' | 'addresses'> {
   readonly pid: number | null;
   readonly atMs: Ms;
+  readonly peerIds: readonly string[] | null;
+  readonly upgrades: number[] | null;
 }
 
 export const epochMsOf = ({ finding }: DaemonView): Ms =>
@@ -40,6 +47,17 @@ export const epochMsOf = ({ finding }: DaemonView): Ms =>
 
 const isLotus = ({ finding }: DaemonView): boolean => finding?.facts.node_type === 'lotus';
 const isOwnLotus = (view: DaemonView): boolean => view.mode === 'managed' && isLotus(view);
+
+/** Until the roll call is complete, a member's node would count as an outsider. */
+function outsidersOf({ peerIds }: Reading, roll: RollCall): Pick<ChainReport, 'outsidePeers'> {
+  if (peerIds === null || !roll.isComplete) return {};
+  return { outsidePeers: peerIds.filter((id) => !roll.nodeIds.has(id)).length };
+}
+
+function peerIdOf({ finding }: DaemonView): Pick<ChainReport, 'peerId'> {
+  const id = String(finding?.facts.peer_id ?? unavailable);
+  return id === unavailable ? {} : { peerId: id.slice(0, 128) };
+}
 
 export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
   const { daemon, signal } = deps;
@@ -54,6 +72,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
   /** The process that is due for a restart, unless its chain moves first. */
   let stuckAt: Pick<Reading, 'pid' | 'height'> | null = null;
   let isRestarting = false;
+  let isEarly = true;
 
   async function withRpc(work: (rpc: LotusRpc) => Promise<void>): Promise<void> {
     const endpoint = daemon.endpoint();
@@ -67,10 +86,25 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     await withRpc(async (rpc) => {
       const genesis = (await readGenesis(rpc)) ?? reading?.genesis ?? null;
       const addresses = isOwnLotus(view) ? await readAddresses(rpc) : [];
-      const read = await readMarks(rpc, alsoAt);
+      const before = reading?.pid === view.pid ? reading : null;
+      const epoch = height + Number(view.finding?.facts.epochs_behind);
+      const [read, peerIds, upgrades] = await Promise.all([
+        readMarks(rpc, alsoAt),
+        readPeerIds(rpc),
+        // Forest's answer has left out upgrades that it knew.
+        isLotus(view) ? readUpgrades(rpc, epoch) : null,
+      ]);
       // A node on a fork must not pass for synced because one call was slow.
-      const marks = read.length === 0 && reading?.pid === view.pid ? reading.marks : read;
-      reading = { genesis, height, marks, addresses, pid: view.pid, atMs: lookedMs };
+      reading = {
+        genesis,
+        height,
+        marks: read.length === 0 && before !== null ? before.marks : read,
+        addresses,
+        peerIds: peerIds ?? before?.peerIds ?? null,
+        upgrades: upgrades ?? before?.upgrades ?? null,
+        pid: view.pid,
+        atMs: lookedMs,
+      };
     });
   }
 
@@ -114,14 +148,15 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     const lag = finding?.facts.epochs_behind;
     const hasHead = view.state === 'running' && finding !== null && typeof lag === 'number';
     if (hasHead && answers) await read(view);
+    const roll = deps.rollCall();
     if (!hasHead || reading?.pid !== pid) {
       report = null;
       return;
     }
     if (answers) answeredEpochs = nowEpochs;
-    const { genesis, height, marks, addresses } = reading;
+    const { genesis, height, marks, addresses, upgrades } = reading;
     const epochsBehind = Math.floor(lag + nowEpochs - answeredEpochs);
-    const chain = { genesis, height, marks, epochsBehind };
+    const chain = { genesis, height, marks, epochsBehind, ...outsidersOf(reading, roll) };
     const mayHeal = isOwnLotus(view) && held === null && !isRenewing(view);
     const { state, isMoving, remedy, watchedHeight } = judge({
       nowEpochs,
@@ -131,11 +166,15 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
       download: finding.facts.phase === 'downloading' ? finding.progress : null,
       others: deps.others(),
       mayHeal,
+      isEarly,
     });
+    isEarly = !roll.isComplete;
     alsoAt = watchedHeight;
     const network = String(finding.facts.network).slice(0, 64);
     const canExport = isLotus(view) && deps.hasContentHost();
-    report = { ...chain, network, state, isMoving, addresses, canExport };
+    const schedule = upgrades && { upgrades: { heights: upgrades, epochMs: epochMsOf(view) } };
+    const identity = { network, addresses, ...peerIdOf(view) };
+    report = { ...chain, ...identity, ...schedule, state, isMoving, canExport };
     if (answers && isOwnLotus(view)) connect(view, report, remedy === 'reconnect');
     if (remedy === 'restart') stuckAt = { pid, height };
     if (stuckAt?.pid !== pid || stuckAt.height !== height) stuckAt = null;
@@ -143,5 +182,10 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     if (stuckAt !== null && mayHeal && daemon.view().state === 'running') restart(height);
   }
 
-  return { look, report: () => report, genesis: () => reading?.genesis ?? null };
+  return {
+    look,
+    report: () => report,
+    genesis: () => reading?.genesis ?? null,
+    isCompared: () => report !== null && !isEarly,
+  };
 }

@@ -12,6 +12,7 @@ import { createChainWatch } from './chain-watch.ts';
 import { type MembersDeps, startChainMembers } from './members.ts';
 import { createRenewals, type Renewals } from './renewal.ts';
 import type { RenewalDeps } from './renewal-job.ts';
+import { createRollCall } from './roll-call.ts';
 import { blocksPath } from './snapshot-source.ts';
 
 const lookMs: Ms = 1000;
@@ -25,6 +26,7 @@ export interface FilecoinDeps extends MembersDeps, Pick<RenewalDeps, 'restarts' 
 
 export interface Filecoin {
   report(): ChainReport | null;
+  isCompared(): boolean;
   /** How full the disk of a managed node's chain store is. It need not be the data folder's. */
   diskPercent(): number | null;
   readonly renew: Renewals['begin'];
@@ -33,6 +35,7 @@ export interface Filecoin {
 
 const off: Filecoin = {
   report: () => null,
+  isCompared: () => true,
   diskPercent: () => null,
   renew: () => Promise.reject(new AgentError('daemon-off', 'Lotus is off on this node')),
   stop: async () => undefined,
@@ -57,6 +60,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
     daemon,
     restarts: deps.restarts,
     others: members.all,
+    rollCall: createRollCall(deps),
     hasContentHost,
     signal,
     onFailure,
@@ -99,6 +103,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
 
   return {
     report: watch.report,
+    isCompared: watch.isCompared,
     diskPercent: () => diskPercent,
     renew: renewals.begin,
     stop: async () => {

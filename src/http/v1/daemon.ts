@@ -54,7 +54,9 @@ const acts = {
   restart: 'Restarts the daemon; `force` does not wait for a cool-down',
 } as const;
 
-export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>): Route[] {
+export function createDaemonRoutes(
+  agent: Pick<Agent, 'askDaemons' | 'daemons' | 'isChainCompared'>,
+): Route[] {
   function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
     const asked: DaemonRequest = request;
     const isPlain = node === undefined && asked.type !== 'renew' && asked.inTurn !== true;
@@ -134,6 +136,7 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
         const answer = balancerReadinessOf(
           daemons.one(typeOf(params)).view(),
           daemons.one('ipfs').view(),
+          agent.isChainCompared(),
         );
         if (!answer.ready) reply.code(503);
         return answer;

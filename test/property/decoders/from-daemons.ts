@@ -13,6 +13,8 @@ import { decodeExportMessage } from '../../../src/daemons/lotus/chain-export.ts'
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
 import { probeHead, probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
 import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
+import { findNonceGaps } from '../../../src/daemons/lotus/nonce-gaps.ts';
+import { readMarks, readPeerIds, readUpgrades } from '../../../src/fleet/filecoin/chain-reader.ts';
 import { gpusOf } from '../../../src/health/gpu.ts';
 import type { Decode, Decoders } from './decoder.ts';
 
@@ -83,5 +85,9 @@ export const fromDaemons: Decoders = {
   ),
   decodeExportMessage: (bytes) => decodeExportMessage(textOf(bytes)),
   verifySnapshot: (bytes) => verifySnapshot(Readable.from([bytes])),
+  lotusMarks: answered(() => readMarks(rpc, null)),
+  lotusPeers: answered(() => readPeerIds(rpc)),
+  lotusUpgrades: answered(() => readUpgrades(rpc, 1)),
+  lotusNonceGaps: answered(() => findNonceGaps(rpc, ['f01'])),
   lotusStock: answered(() => takeLotusStock(rpc)),
 };

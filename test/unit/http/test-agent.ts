@@ -433,6 +433,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],
+    isChainCompared: () => true,
     resources: () => ({
       cpuPercent: 12.5,
       memoryPercent: 40,

@@ -6,6 +6,7 @@ import { type ChainState, syncedEpochsMax } from '../../../wire/chain-report.ts'
 import {
   type Chain,
   compareChains,
+  hasOutsidePeers,
   isAcquitted,
   isOutvoted,
   type Mark,
@@ -19,10 +20,12 @@ export interface Look {
   readonly answers: boolean;
   /** As of its last answer. */
   readonly chain: Omit<Chain, 'isMoving'>;
-  /** Changes while it downloads or validates a long range of blocks. null: it does neither. */
+  /** null unless a sync works. Changes while that gets through a long range of blocks. */
   readonly download: string | null;
   readonly others: readonly Chain[];
   readonly mayHeal: boolean;
+  /** The agent has just started. A fork that it finds may have lasted long, and counts at once. */
+  readonly isEarly: boolean;
 }
 
 export interface Judgement {
@@ -47,10 +50,14 @@ const lastsEpochsMin: Readonly<Record<ChainState, number>> = {
 const restartAfterEpochs = 15;
 /** The state migration of a network upgrade shows no progress, and a restart would repeat it. */
 const restartBusyAfterEpochs = 240;
+/** A migrating node is under load, and some probes miss its syncs. */
+const busyLastsEpochs = 3;
 
 export function createChainJudge(): (look: Look) => Judgement {
   let last: Look | null = null;
   let movedEpochs = 0;
+  /** When two looks in a row last saw the same sync at work. */
+  let blockedEpochs = Number.NEGATIVE_INFINITY;
   let found: { readonly state: ChainState; readonly sinceEpochs: number } | null = null;
   let state: ChainState = 'behind';
   /** Each remedy is tried once until the node is synced again. */
@@ -60,10 +67,13 @@ export function createChainJudge(): (look: Look) => Judgement {
 
   function compare(own: Chain, others: readonly Chain[]): ChainState {
     if (verdict !== null && isAcquitted(own, others, verdict.mark)) verdict = null;
-    const seen = verdict?.state ?? compareChains(own, others);
+    const compared = compareChains(own, others);
+    const hasVoters = others.filter(mayVote).length > 1;
+    // Its voters are still there, and have turned out to be isolated or on a lighter branch.
+    if (compared === 'disputed' && hasVoters && hasOutsidePeers(own)) verdict = null;
+    const seen = verdict?.state ?? compared;
     const [mark] = own.marks;
-    if (isOutvoted(seen) && seen === state && mark && others.filter(mayVote).length > 1)
-      verdict ??= { state, mark };
+    if (isOutvoted(seen) && seen === state && mark && hasVoters) verdict ??= { state, mark };
     return seen;
   }
 
@@ -81,18 +91,21 @@ export function createChainJudge(): (look: Look) => Judgement {
     // A node at genesis needs a snapshot.
     if (tried.remedy === 'restart' || chain.height === 0) return null;
     const waitedEpochs = nowEpochs - Math.max(tried.atEpochs, found.sinceEpochs);
-    const patienceEpochs = download === null ? restartAfterEpochs : restartBusyAfterEpochs;
+    const isBusy = download !== null || nowEpochs - blockedEpochs <= busyLastsEpochs;
+    const patienceEpochs = isBusy ? restartBusyAfterEpochs : restartAfterEpochs;
     return waitedEpochs >= patienceEpochs ? 'restart' : null;
   }
 
   return (look) => {
-    const { nowEpochs, answers, chain, others } = look;
+    const { nowEpochs, answers, chain, others, download, isEarly } = look;
     if (hasMoved(look)) movedEpochs = nowEpochs;
+    if (download !== null && download === last?.download) blockedEpochs = nowEpochs;
     last = look;
     const isMoving = nowEpochs - movedEpochs <= syncedEpochsMax;
     const seen = answers ? compare({ ...chain, isMoving }, others) : 'silent';
     if (found?.state !== seen) found = { state: seen, sinceEpochs: nowEpochs };
-    if (nowEpochs - found.sinceEpochs >= lastsEpochsMin[seen]) state = seen;
+    const hasLasted = nowEpochs - found.sinceEpochs >= lastsEpochsMin[seen];
+    if (hasLasted || (isEarly && isOutvoted(seen))) state = seen;
     else if (state === 'synced' && chain.epochsBehind > syncedEpochsMax) state = 'behind';
     if (state === 'synced') tried = null;
     const remedy = remedyFor(look);

@@ -3,12 +3,13 @@
  *
  * Only nodes with a fresh head vote. Otherwise two nodes that have missed a network upgrade would
  * outvote the one that still follows the chain, and take it out of the balancer.
+ * A majority may be on a fork too, so its peers and the weight of its chain must bear it out.
  */
 import { type ChainReport, type ChainState, syncedEpochsMax } from '../../../wire/chain-report.ts';
 
 export type Chain = Pick<
   ChainReport,
-  'genesis' | 'height' | 'epochsBehind' | 'marks' | 'isMoving'
+  'genesis' | 'height' | 'epochsBehind' | 'marks' | 'isMoving' | 'outsidePeers'
 > & {
   readonly state?: string;
 };
@@ -22,6 +23,9 @@ const markScales = [
   { every: 16, count: 2 },
   { every: 128, count: 2 },
 ];
+
+/** Two branches with the same power differ by chance, by up to the weight of this many epochs. */
+const weightMarginEpochs = 2;
 
 /** In a null round, every node on one chain gives the tipset before it, so any height will do. */
 export function markHeights(head: number): number[] {
@@ -58,18 +62,57 @@ function majorityOf(voters: readonly Chain[], question: Question): string | null
 export const commonGenesis = (chains: readonly Chain[]): string | null =>
   majorityOf(chains.filter(mayVote), genesisOf);
 
+export const hasOutsidePeers = ({ outsidePeers = 0 }: Chain): boolean => outsidePeers > 0;
+
+/** Compares at the highest mark that both have, because reports differ in age. */
+function outweighs(one: Chain, other: Chain): boolean {
+  for (const { height, weight } of one.marks.toSorted((a, b) => b.height - a.height)) {
+    const theirs = other.marks.find((mark) => mark.height === height)?.weight;
+    if (weight !== undefined && theirs !== undefined)
+      return weight - theirs > (weightMarginEpochs * weight) / height;
+  }
+  return false;
+}
+
+/** Whether a node that differs from this majority is shown to be wrong. */
+type Authority = (majority: readonly Chain[], dissenter: Chain) => boolean;
+
+/** The members choose their network, whatever the world outside follows. */
+const decidesNetwork: Authority = () => true;
+
+const decidesBranch: Authority = (majority, dissenter) => {
+  const hearsOutside = hasOutsidePeers(dissenter);
+  // Nodes that have missed an upgrade still have peers, but their branch is the lighter one.
+  if (majority.some(hasOutsidePeers))
+    return !(hearsOutside && majority.some((voter) => outweighs(dissenter, voter)));
+  const isIsolated = majority.every(({ outsidePeers }) => outsidePeers === 0);
+  if (!isIsolated) return !(hearsOutside && isFresh(dissenter));
+  if (dissenter.outsidePeers !== 0) return false;
+  // Nobody has outside peers, as on a private network whose nodes are all members.
+  return !isFresh(dissenter) || majority.some((voter) => outweighs(voter, dissenter));
+};
+
 function vote(
   own: Chain,
   others: readonly Chain[],
   questions: readonly Question[],
+  decides: Authority,
 ): 'agreed' | 'outvoted' | 'disputed' {
   const voters = [own, ...others].filter(isFresh);
   const decided = questions.filter((question) => majorityOf(voters, question) !== null);
-  if (decided.some((question) => majorityOf(voters, question) !== question(own))) return 'outvoted';
-  const differsIn = (asked: readonly Question[], other: Chain): boolean =>
-    asked.some((question) => question(other) !== null && question(other) !== question(own));
-  const isOpen = (other: Chain): boolean =>
-    differsIn(questions, other) && !differsIn(decided, other);
+  const majoritiesAgainst = (one: Chain): Chain[][] =>
+    decided.flatMap((question) => {
+      const answer = majorityOf(voters, question);
+      if (question(one) === null || question(one) === answer) return [];
+      return [voters.filter((voter) => question(voter) === answer)];
+    });
+  const isOverruled = (one: Chain): boolean =>
+    majoritiesAgainst(one).some((majority) => decides(majority, one));
+  if (isOverruled(own)) return 'outvoted';
+  if (majoritiesAgainst(own).length > 0) return 'disputed';
+  const differs = (other: Chain): boolean =>
+    questions.some((question) => question(other) !== null && question(other) !== question(own));
+  const isOpen = (other: Chain): boolean => differs(other) && !isOverruled(other);
   return isFresh(own) && voters.some(isOpen) ? 'disputed' : 'agreed';
 }
 
@@ -85,11 +128,11 @@ function progressOf(own: Chain, peers: readonly Chain[]): ChainState {
 export function compareChains(own: Chain, reports: readonly Chain[]): ChainState {
   const counts = ({ genesis, state }: Chain): boolean => genesis !== null && !isOutvoted(state);
   const others = own.genesis === null ? [] : reports.filter(counts);
-  const network = vote(own, others, [genesisOf]);
+  const network = vote(own, others, [genesisOf], decidesNetwork);
   if (network === 'outvoted') return 'other-network';
   const peers = others.filter(({ genesis }) => genesis === own.genesis);
   const marks = own.marks.map(({ height }) => keyAt(height));
-  const branch = vote(own, peers, marks);
+  const branch = vote(own, peers, marks, decidesBranch);
   if (branch === 'outvoted') return 'forked';
   return network === 'disputed' || branch === 'disputed' ? 'disputed' : progressOf(own, peers);
 }

@@ -10,11 +10,20 @@ import {
 import { createLinkPlanner } from '../../../../src/fleet/filecoin/rules/links.ts';
 import { chainIncidents } from '../../../../src/monitoring/rules/chain-incidents.ts';
 
-/** A node whose blocks are its own from `forksAt` on. */
-function at(height: number, more: Partial<Chain> & { forksAt?: number } = {}): Chain {
-  const { forksAt = Infinity, ...rest } = more;
+/** A node whose blocks are its own from `forksAt` on, and weigh `power` times the usual. */
+function at(
+  height: number,
+  more: Partial<Chain> & { forksAt?: number; power?: number } = {},
+): Chain {
+  const { forksAt = Infinity, power, ...rest } = more;
+  const weightOf = (mark: number): number =>
+    mark + ((power ?? 1) - 1) * Math.max(0, mark - forksAt);
   const keyOf = (mark: number): string => (mark < forksAt ? `${mark}` : `${mark} of ${forksAt}`);
-  const marks = markHeights(height).map((mark) => ({ height: mark, key: keyOf(mark) }));
+  const marks = markHeights(height).map((mark) => ({
+    height: mark,
+    key: keyOf(mark),
+    ...(rest.outsidePeers !== undefined && { weight: 100 * weightOf(mark) }),
+  }));
   return { genesis: 'main', height, marks, epochsBehind: 0, isMoving: true, ...rest };
 }
 
@@ -23,6 +32,14 @@ const good = at(1000);
 const forked = at(1000, { forksAt: 990 });
 const foreign = at(50, { genesis: 'other' });
 const deadFork = at(980, { ...still, forksAt: 900 });
+/** The nodes above report as older releases do, without peers and weights. */
+const heard = at(1000, { outsidePeers: 30 });
+const unheard = at(1000, { outsidePeers: 0 });
+const branch = (outsidePeers: number, power = 1): Chain =>
+  at(1000, { forksAt: 980, outsidePeers, power });
+const twice = (chain: Chain): Chain[] => [chain, chain];
+const open = 'disputed disputed disputed';
+const decided = 'forked synced synced';
 
 test.for([
   ['reports of different ages', [good, at(998), at(995)], 'synced synced synced'],
@@ -44,6 +61,30 @@ test.for([
   ['another network', [good, good, foreign], 'synced synced other-network'],
   ['two networks of equal size', [good, foreign], 'disputed disputed'],
   ['an unknown genesis', [good, good, { ...forked, genesis: null }], 'synced synced synced'],
+  ['an isolated majority', [heard, ...twice(branch(0))], open],
+  ['an isolated majority with a heavier chain', [heard, ...twice(branch(0, 2))], open],
+  ['an isolated majority and a heavier chain', [unheard, ...twice(branch(0, 0.5))], open],
+  ['an isolated majority and unknown peers', [good, ...twice(branch(0))], open],
+  [
+    'an isolated majority and a node that lags',
+    [{ ...heard, ...still }, ...twice(branch(0))],
+    'disputed synced synced',
+  ],
+  ['a majority that has missed an upgrade', [heard, ...twice(branch(5, 0.5))], open],
+  ['a node that has missed an upgrade', [branch(5, 0.5), heard, heard], decided],
+  ['a fork that is heavier by chance', [branch(5, 1.1), heard, heard], decided],
+  ['a heavier fork that nobody hears', [branch(0, 2), heard, heard], decided],
+  ['a majority with one link to the outside', [branch(5), heard, unheard], decided],
+  ['a lighter fork of a private network', [branch(0, 0.5), unheard, unheard], decided],
+  ['an equal fork of a private network', [branch(0, 0.9), unheard, unheard], open],
+  ['a dead fork of a private network', [{ ...branch(0), ...still }, unheard, unheard], decided],
+  ['older releases and an isolated fork', [branch(0), good, good], decided],
+  ['older releases and a node with outside peers', [heard, forked, forked], open],
+  [
+    'another network with outside peers',
+    [{ ...foreign, outsidePeers: 9 }, unheard, unheard],
+    'other-network synced synced',
+  ],
 ] as const)('%s', ([, chains, states]) => {
   const found = chains.map((own, place) => compareChains(own, chains.toSpliced(place, 1)));
   expect(found.join(' ')).toBe(states);
@@ -56,7 +97,14 @@ function story(lookAt: (epoch: number) => Partial<Look>, epochs = 100): string[]
   let last = 'synced';
   for (let epoch = 0; epoch < epochs; epoch++) {
     const chain = at(1000 + epoch);
-    const usual = { pid: 1, answers: true, download: null, mayHeal: true, others: [chain, chain] };
+    const usual = {
+      pid: 1,
+      answers: true,
+      download: null,
+      mayHeal: true,
+      isEarly: false,
+      others: [chain, chain],
+    };
     const { state, remedy } = judge({ nowEpochs: epoch, chain, ...usual, ...lookAt(epoch) });
     if (state !== last) told.push(`${epoch} ${state}`);
     if (remedy !== null) told.push(`${epoch} ${remedy}`);
@@ -94,6 +142,27 @@ test('nothing is restarted at genesis, during a migration or a halt, or with hea
   expect(story((epoch) => ({ ...stuck(epoch), mayHeal: false }))).toEqual(['6 behind', '7 stuck']);
   const halt = story((epoch) => ({ ...stuck(epoch), others: [stuck(epoch).chain] }));
   expect(halt).toEqual(['6 behind', '7 halted']);
+});
+
+test('a migration gets 240 epochs, also if some probes miss its sync', () => {
+  const blocked = (epoch: number) => ({ ...stuck(epoch), download: epoch % 10 ? '1000' : null });
+  expect(story(blocked, 300)).toEqual([...dialled, '247 restart']);
+  const ended = story((epoch) => ({ ...stuck(epoch), download: epoch < 50 ? '1000' : null }));
+  expect(ended).toEqual([...dialled, '53 restart']);
+});
+
+test('a fork counts at once for an agent that has just started', () => {
+  const onFork = (epoch: number) => ({ chain: at(1000 + epoch, { forksAt: 900 }) });
+  expect(story((epoch) => ({ ...onFork(epoch), isEarly: epoch === 0 }))).toEqual(['0 forked']);
+});
+
+test('an isolated majority never outvotes a node with outside peers, and frees one that it had', () => {
+  const beside = (epoch: number, outsidePeers: number): Partial<Look> => ({
+    chain: at(1000 + epoch, { outsidePeers: 30 }),
+    others: twice(at(1000 + epoch, { forksAt: 1001, outsidePeers })),
+  });
+  expect(story((epoch) => beside(epoch, 0))).toEqual(['10 disputed']);
+  expect(story((epoch) => beside(epoch, epoch < 20 ? 1 : 0))).toEqual(['7 forked', '24 disputed']);
 });
 
 test('a download of headers is progress, and a sync that keeps failing is none', () => {

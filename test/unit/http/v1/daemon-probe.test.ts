@@ -34,6 +34,15 @@ test.each<[DaemonType, Partial<DaemonView>, string[]]>([
   expect([answer.statusCode, answer.json()]).toEqual([ready ? 200 : 503, { ready, unmet }]);
 });
 
+test('a synced Lotus is not ready before its chain was compared', async () => {
+  const { agent, server } = open();
+  Object.assign(agent, { isChainCompared: () => false });
+  const synced = finding({ sync_status: 'synced' });
+  agent.fakeDaemons.one('lotus').set({ ...runningView('lotus'), finding: synced });
+  const answer = await server.inject('/readyz/lotus');
+  expect([answer.statusCode, answer.json()]).toEqual([503, { ready: false, unmet: ['chain'] }]);
+});
+
 test('a daemon that is off is not ready, and the probe is open only with the others', async () => {
   const { server } = open();
   for (const method of ['GET', 'HEAD', 'OPTIONS'] as const)
