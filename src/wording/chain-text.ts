@@ -12,9 +12,12 @@ export const chainStateText = phrasesOf<ChainState>({
   silent: 'does not answer',
   forked: 'is on a fork: most synced members have other blocks',
   'other-network': 'is on another network than most synced members',
-  disputed: 'has another chain than some members, and no majority says which is right',
+  disputed: 'has another chain than some members, and it is open which is right',
   halted: 'gets no new blocks, and neither does any other member',
 });
+
+/** Follows the command `daemon renew lotus`. */
+export const renewalAdvice = 'which fetches a snapshot and replaces the chain store';
 
 export const heightText = (height: number, epochsBehind: number | null): string =>
   `height ${height}${epochsBehind ? `, ${plural(epochsBehind, 'epoch')} behind` : ''}`;

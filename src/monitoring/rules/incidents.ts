@@ -16,12 +16,13 @@ import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { TargetCondition } from '../../wire/monitoring-rows.ts';
 import type { Removal } from '../../wire/removal-message.ts';
+import { renewalAdvice } from '../../wording/chain-text.ts';
 import { giveUpText } from '../../wording/copy-text.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
 import { backupIncidents } from './backup-incidents.ts';
-import { chainIncidents } from './chain-incidents.ts';
+import { chainIncidents, isInDispute, upgradeCode } from './chain-incidents.ts';
 import { type Clocks, clockIncidents, isShutOutByExpiry } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 import { workRemedies } from './daemon-work.ts';
@@ -659,8 +660,10 @@ const rulesCovered = ['no-leader', 'member-failed', 'under-replicated', 'daemon-
 function adviceOn({ rule, node }: OpenAlert, situation: Situation): string {
   const member = situation.members.find(({ name }) => name === node);
   if (rule === 'disk' && member?.record?.figures?.lotus_disk_percent !== undefined) {
+    if (isInDispute(situation.members.flatMap(({ record }) => record?.chain ?? [])))
+      return "Make room, but keep Lotus's chain store while the members' chains differ.";
     const renew = daemonCommand(situation, member, 'daemon renew lotus');
-    return `If Lotus's chain store fills it, run ${renew}, while a snapshot still fits.`;
+    return `If Lotus's chain store fills it, run ${renew} in time, ${renewalAdvice}.`;
   }
   if (rule === 'storage-damage' && member?.record?.figures?.damage_repairs !== undefined)
     return `Check the disk of ${node}. Run ${run('status')} there to see what was damaged.`;
@@ -673,7 +676,7 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
   const down = namesOf(situation.members.filter(isDown));
   const isVoterLacking =
     down.length + voterIncidents(situation).length > 0 || refusedByClock(situation).length > 0;
-  const chains = chainsAstray(situation);
+  const chains = chainsAstray(situation).filter(({ code }) => code !== upgradeCode);
   const isTold = ({ rule, node }: OpenAlert): boolean =>
     rulesCovered.includes(rule) ||
     (rule === 'no-failure-tolerance' && isVoterLacking) ||

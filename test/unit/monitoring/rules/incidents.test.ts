@@ -433,3 +433,14 @@ test('a detached state is named with a remedy that publishes nothing', () => {
     expect.stringMatching(/^worker-2 has bafyold, .* home\..*`bellwether name history home`/),
   ]);
 });
+
+test("a full disk leads to a renewal of Lotus, unless the members' chains differ", () => {
+  const head = { network: 'mainnet', genesis: 'main', height: 9, epochsBehind: 0, marks: [] };
+  function adviceIf(state: string): string {
+    const chain = { ...head, state, isMoving: true, addresses: [], canExport: false };
+    const changes = { 'worker-1': reporting({ figures: { lotus_disk_percent: 95 }, chain }) };
+    return textsOf(changes, { alerts: [alert('disk', 'worker-1', 0)] }).join();
+  }
+  expect(adviceIf('synced')).toMatch(/daemon renew lotus.* in time, which fetches a snapshot/);
+  expect(adviceIf('disputed')).not.toContain('renew');
+});
