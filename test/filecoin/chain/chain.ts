@@ -26,6 +26,20 @@ export async function fork(node: Rpc): Promise<Undo> {
   return () => halt().then(reconnect);
 }
 
+/** Leaves these nodes connected to each other alone, and grows a chain of their own on the first. */
+export async function forkTogether(
+  nodes: readonly [Rpc, ...Rpc[]],
+  rest: readonly Rpc[],
+): Promise<Undo> {
+  const blocked = { Peers: await Promise.all(rest.map((node) => node('ID'))) };
+  for (const node of nodes) await node('NetBlockAdd', blocked);
+  const halt = await startMining(nodes[0], 'fork');
+  return async () => {
+    await halt();
+    for (const node of nodes) await node('NetBlockRemove', blocked);
+  };
+}
+
 export async function exportSnapshot(repo: string, file: string): Promise<void> {
   const words = ['chain', 'export', '--recent-stateroots=900', '--skip-old-msgs', file];
   await execa(lotusBinary, words, { env: { ...chainEnv, LOTUS_PATH: repo } });

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { cutOff, fork, startChain } from '../chain/chain.ts';
+import { cutOff, fork, forkTogether, startChain } from '../chain/chain.ts';
+import { worker } from '../chain/genesis.ts';
 import { epochMs } from '../chain/lotus-program.ts';
 import { createFleet, managing, withinEpochs } from './fleet.ts';
 
@@ -19,6 +20,21 @@ let balancer: Awaited<ReturnType<typeof fleet.balance>>;
 
 const height = async (): Promise<number> => (await fleet.chain.rpc('ChainHead')).Height;
 const pids = () => Promise.all(names.map(async (name) => (await fleet.lotusOf(name)).pid));
+
+const readiness = (name: string): Promise<number | null> =>
+  fetch(`${fleet.node(name).url}/readyz/lotus`).then(
+    ({ status }) => status,
+    () => null,
+  );
+
+/** Restarts a member's agent and its Lotus with another configuration. */
+async function reconfigure(name: string, settings: object, more: object = {}): Promise<void> {
+  const { ports } = await fleet.lotusOf(name);
+  await fleet.signal(name, 'SIGTERM');
+  const config = managing(settings, { ports, ...more });
+  writeFileSync(join(fleet.dir, `${name}.yaml`), JSON.stringify(config));
+  fleet.start(name);
+}
 
 async function expectEverywhere(incident: string, epochs = 15): Promise<void> {
   const begunMs = performance.now();
@@ -83,6 +99,76 @@ test('a node on a fork is named, although its head is fresh', async () => {
   expect((await fleet.lotusOf(victim)).finding?.facts.sync_status).toBe('synced');
 });
 
+test('a node on a fork never serves while its agent restarts', async () => {
+  onTestFinished(await fork(fleet.rpcOf(victim)));
+  await expectVictimOut('lotus-forked');
+  await fleet.signal(victim, 'SIGKILL');
+  fleet.start(victim);
+  const statuses = new Set<number | null>();
+  async function problems(): Promise<string[] | undefined> {
+    statuses.add(await readiness(victim));
+    return (await fleet.view(victim, 'lotus'))?.finding?.problems.map(({ code }) => code);
+  }
+  await expect.poll(problems, { ...withinEpochs(15), interval: 20 }).toContain('chain-forked');
+  expect(statuses).not.toContain(200);
+});
+
+test('two nodes on a fork of their own do not outvote the one that follows the network', async () => {
+  const rest = [fleet.chain.rpc, fleet.rpcOf(master)];
+  onTestFinished(await forkTogether([fleet.rpcOf(victim), fleet.rpcOf('worker-1')], rest));
+  const statuses = new Set<number | null>();
+  const texts = new Set<string>();
+  const watching =
+    <T>(look: () => Promise<T>) =>
+    async (): Promise<T> => {
+      statuses.add(await readiness(master));
+      for (const page of await Promise.all(names.map(fleet.pageOf)))
+        for (const { text } of page?.incidents ?? []) texts.add(text);
+      return look();
+    };
+  const disputed = names.map(() => [`lotus-disputed ${names}`]);
+  await expect.poll(watching(fleet.incidents), withinEpochs(25)).toEqual(disputed);
+  await expect.poll(watching(height), withinEpochs(15)).toBeGreaterThan((await height()) + 8);
+  expect(await fleet.incidents()).toEqual(disputed);
+  expect([...statuses]).toEqual([200]);
+  expect([...texts].join()).toMatch(/master-1 \(testchain, height \d+, 1 outside peer\)/);
+  expect([...texts].join()).not.toMatch(/renew|is on a fork/);
+});
+
+test('the nodes that lack an upgrade are named, and a late snapshot is not imported', async () => {
+  const snapshot = join(fleet.dir, 'absent.car');
+  const epoch = (await height()) + (5.5 * 3_600_000) / epochMs;
+  await reconfigure(victim, { ...fleet.chain.alone, LOTUS_XX_HEIGHT: epoch }, { snapshot });
+  const warnings = names.map(() => others.map((name) => `lotus-upgrade ${name}`));
+  const sorted = async () => (await fleet.incidents()).map((some) => some?.toSorted());
+  await expect.poll(sorted, withinEpochs(25)).toEqual(warnings);
+  const { stdout } = await fleet.cli(master, 'status');
+  expect(stdout.replace(/\s+/g, ' ')).toContain(`epoch ${epoch}, which is due in 5 h`);
+  await reconfigure(victim, fleet.chain.alone);
+  await fleet.allIsWell();
+});
+
+test('status shows a wallet and its message behind a nonce gap, and doctor the program', async () => {
+  const rpc = fleet.rpcOf(master);
+  const From = await rpc('WalletNew', 'secp256k1');
+  const gift = { From: worker, To: From, Value: `${25n * 10n ** 17n}` };
+  await fleet.chain.rpc('MpoolPushMessage', gift, null);
+  const status = async () => (await fleet.cli(master, 'daemon', 'status', 'lotus')).stdout;
+  await expect.poll(status, withinEpochs(15)).toContain(`${From}: 2.5 FIL (default)`);
+  const gas = { GasLimit: 10_000_000, GasFeeCap: '1000000000', GasPremium: '200000' };
+  async function send(Nonce: number): Promise<void> {
+    const message = { From, To: worker, Value: '1', Nonce, ...gas };
+    await rpc('MpoolPush', await rpc('WalletSignMessage', From, message));
+  }
+  await send(1);
+  await expect.poll(status, withinEpochs(10)).toMatch(/missing\s+nonce\s+0/);
+  await expectEverywhere(`daemon-problem-lasts ${master}`);
+  expect(await readiness(master)).toBe(200);
+  await send(0);
+  await fleet.allIsWell();
+  expect((await fleet.cli(master, 'doctor')).stdout).toMatch(/ok +program lotus/);
+});
+
 test('a fork does not win when the other nodes stop', async () => {
   onTestFinished(await fork(fleet.rpcOf(victim)));
   await expectVictimOut('lotus-forked');
@@ -91,6 +177,20 @@ test('a fork does not win when the other nodes stop', async () => {
   expect(await balancer.answerers()).toEqual([expect.stringContaining('503')]);
   for (const name of others) await fleet.act(name, 'POST', 'lotus/start');
   await expect.poll(balancer.answerers, withinEpochs(15)).toEqual(others);
+});
+
+test('the last synced node is neither safe to stop, nor restarted in a round', async () => {
+  const { pid } = await fleet.lotusOf(master);
+  for (const name of ['worker-1', victim]) {
+    await fleet.act(name, 'POST', 'lotus/stop');
+    onTestFinished(async () => void (await fleet.act(name, 'POST', 'lotus/start')));
+  }
+  const answerTo = async (...words: string[]) => (await fleet.cli(master, ...words)).all;
+  await expect.poll(() => answerTo('what-if', master), withinEpochs(8)).toMatch(/lost +Lotus/);
+  expect(await answerTo('safe-to-stop')).toContain('last synced Lotus');
+  const round = await answerTo('daemon', 'restart', 'lotus', '--all', '--timeout', '2s');
+  expect(round).toContain('last synced Lotus');
+  expect((await fleet.lotusOf(master)).pid).toBe(pid);
 });
 
 test('a halt is one incident, and restarts nothing', async () => {
@@ -122,11 +222,7 @@ test('200 healthy epochs raise no incident', { timeout: 250 * epochMs }, async (
 test('a node on another network is named, although it is synced there', async () => {
   const other = await startChain(join(fleet.dir, 'other'), 'otherchain');
   onTestFinished(other.stop);
-  const { ports } = await fleet.lotusOf(victim);
-  await fleet.signal(victim, 'SIGTERM');
-  const config = managing(other.following, { ports, folder: join(fleet.dir, 'other/node') });
-  writeFileSync(join(fleet.dir, `${victim}.yaml`), JSON.stringify(config));
-  fleet.start(victim);
+  await reconfigure(victim, other.following, { folder: join(fleet.dir, 'other/node') });
   const sync = async () => (await fleet.lotusOf(victim)).finding?.facts.sync_status;
   await expect.poll(sync, withinEpochs(20)).toBe('synced');
   await expectVictimOut('lotus-other-network');
