@@ -13,6 +13,7 @@ import { createChainWatch } from './chain-watch.ts';
 import { type MembersDeps, startChainMembers } from './members.ts';
 import { createRenewals, type Renewals } from './renewal.ts';
 import type { RenewalDeps } from './renewal-job.ts';
+import { createRollCall } from './roll-call.ts';
 import { serveSnapshots } from './snapshot-donor.ts';
 import { createSnapshotExchange } from './snapshot-exchange.ts';
 
@@ -29,6 +30,7 @@ export interface FilecoinDeps
 
 export interface Filecoin {
   report(): ChainReport | null;
+  isCompared(): boolean;
   /** How full the disk of a managed node's chain store is. It need not be the data folder's. */
   diskPercent(): number | null;
   readonly renew: Renewals['begin'];
@@ -37,6 +39,7 @@ export interface Filecoin {
 
 const off: Filecoin = {
   report: () => null,
+  isCompared: () => true,
   diskPercent: () => null,
   renew: () => Promise.reject(new AgentError('daemon-off', 'Lotus is off on this node')),
   stop: async () => undefined,
@@ -61,6 +64,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
     daemon,
     restarts: deps.restarts,
     others: members.all,
+    rollCall: createRollCall(deps),
     hasContentHost,
     signal,
     onFailure,
@@ -107,6 +111,7 @@ export function startFilecoin(deps: FilecoinDeps): Filecoin {
 
   return {
     report: watch.report,
+    isCompared: watch.isCompared,
     diskPercent: () => diskPercent,
     renew: renewals.begin,
     stop: async () => {
