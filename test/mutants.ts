@@ -22,6 +22,8 @@ const s3Access = ['test/unit/s3/access.test.ts', 'test/unit/s3/http/web.integrat
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
+const renewalTests = (...names: string[]) =>
+  names.map((name) => `test/unit/fleet/filecoin/${name}.test.ts`);
 const leaderTests = (...names: string[]) =>
   names.map((name) => `test/unit/replication/leader/${name}.test.ts`);
 const onlySavesReads = 'It only saves reading the same removals again.';
@@ -100,6 +102,11 @@ export const targets: readonly Target[] = [
     except: /results\.delete\(old\)/,
   },
   { file: 'src/fleet/filecoin/rules/chain-judge.ts', tests: [chains] },
+  ...['fetch-steps', 'branch', 'room', 'snapshot-copy'].map((name) => ({
+    file: `src/fleet/filecoin/rules/${name}.ts`,
+    tests: renewalTests('fetch-steps', 'renewal-rules'),
+  })),
+  { file: 'src/fleet/filecoin/rules/switch-steps.ts', tests: renewalTests('switch-steps') },
   { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
   {
     file: 'src/s3/access.ts',

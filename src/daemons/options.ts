@@ -58,7 +58,7 @@ const daemonSchema = z.strictObject({
   network: z.enum(['public', 'local']).optional(),
   /** kubo: admits only peers with the cluster's network key. @default as before; at first false */
   privateNetwork: z.boolean().optional(),
-  /** lotus: a chain snapshot (path or URL) that is imported once, before the first start. */
+  /** lotus: a chain snapshot (path or URL) for the first start. Renewals use a URL too. */
   snapshot: z.string().min(1).max(4096).optional(),
   /** Whether it is restarted when it fails. @default true; `daemon heal` changes it */
   autoHeal: z.boolean().optional(),

@@ -2,25 +2,31 @@
  * What a renewal deletes, under real agents. A stand-in takes the place of Lotus, which the gate has
  * no time to build. The master watches another stand-in, and is the donor.
  */
-import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { followingMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
+import { startArchive } from '../unit/fleet/filecoin/archive.ts';
 import { chainOf, serveExports } from '../unit/fleet/filecoin/snapshots.ts';
 import { createDaemonCluster } from './daemon-cluster.ts';
 import { nodeBinary } from './program.ts';
 
 const master = 'master-1';
 const target = 'worker-1';
+const second = 'worker-2';
 const old = '000001.sst';
 const imported = '000002.sst';
 const patiently = { timeout: 60_000, interval: 100 };
-const { car } = chainOf('main');
+/** The stand-ins' chain has a block for each second. */
+const height = Math.floor(Date.now() / 1000);
+const { car } = chainOf('main', height);
 const donor = await startRpcServer(followingMethods());
-const cluster = await createDaemonCluster([master, target], {});
+const cluster = await createDaemonCluster([master, target, second], {});
 const repo = join(cluster.dir, 'repo');
-let exported = car;
+const secondRepo = join(cluster.dir, 'second-repo');
+const archive = await startArchive({ head: car });
+let exports = 0;
 
 const renew = (...more: string[]) =>
   execa(nodeBinary(), [cluster.program, 'daemon', 'renew', 'lotus', ...more], {
@@ -33,7 +39,10 @@ const blocks = (): string[] =>
   globSync('**', { cwd: join(repo, 'datastore/chain') }).filter((name) => name !== '.');
 
 beforeAll(async () => {
-  serveExports(donor.server, () => [exported]);
+  serveExports(donor.server, () => {
+    exports += 1;
+    return [car];
+  });
   for (const folder of ['keystore', 'datastore/chain']) {
     mkdirSync(join(repo, folder), { recursive: true });
     writeFileSync(join(repo, folder, old), 'old');
@@ -46,6 +55,7 @@ beforeAll(async () => {
   for (const [name, lotus] of Object.entries({
     [master]: { mode: 'external', url: donor.url, auth: { type: 'bearer', file } },
     [target]: { mode: 'managed', binary, folder: repo },
+    [second]: { mode: 'managed', binary, folder: secondRepo },
   }))
     writeFileSync(join(cluster.dir, `${name}.yaml`), JSON.stringify({ daemons: { lotus } }));
   cluster.startAll();
@@ -53,7 +63,7 @@ beforeAll(async () => {
   const refusal = async () => (await cluster.act(target, 'POST', 'lotus/renew')).body.code;
   await vi.waitUntil(async () => (await refusal()) === 'needs-confirmation', patiently);
 });
-afterAll(() => cluster.stop().then(donor.close));
+afterAll(() => cluster.stop().then(donor.close).then(archive.close));
 
 test('it refuses an external daemon, a missing confirmation and a worker that relays', async () => {
   expect((await renew('--yes')).stderr).toContain('external');
@@ -73,16 +83,17 @@ test("it refuses a store's folder that holds the operator's own file", async () 
 
 test.for([
   ['cut short', car.subarray(0, -9)],
-  ['of another network', chainOf('other').car],
-] as const)('a snapshot that is %s changes nothing', async ([cause, bytes]) => {
-  exported = bytes;
-  const result = await renew('--node', target, '--yes', '--discard-old');
+  ['of another network', chainOf('other', height).car],
+  ['of another branch', chainOf('main', height, 1).car],
+  ['stale', chainOf('main', height - 10_000).car],
+] as const)('a snapshot that is %s changes nothing', async ([cause, head]) => {
+  archive.publish({ head });
+  const result = await renew('--node', target, '--yes', '--discard-old', '--from', archive.url);
   expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(cause) });
   expect(blocks()).toEqual([old]);
 });
 
 test('the old store outlasts a stop during the import, and goes once the new one syncs', async () => {
-  exported = car;
   writeFileSync(join(repo, 'hold'), '');
   await order();
   await expect.poll(blocks, patiently).toContain(imported);
@@ -100,4 +111,27 @@ test('the old store outlasts a stop during the import, and goes once the new one
   await expect.poll(renewal, patiently).toMatchObject({ step: 'done' });
   expect(blocks()).toEqual([imported]);
   expect(readFileSync(join(repo, 'keystore', old), 'utf8')).toBe('old');
+  expect(exports).toBe(1);
+});
+
+test('a round downloads once, through a broken connection and a kill, and leaves no file', async () => {
+  archive.publish({ head: car });
+  archive.breaks = [50];
+  archive.stallsAt = 100;
+  const round = renew('--all', '--yes', '--from', archive.url);
+  const stalled = async () => {
+    for (const name of [target, second])
+      if ((await cluster.view(name, 'lotus'))?.renewal?.bytes === 100) return name;
+    return null;
+  };
+  const first = await vi.waitUntil(stalled, patiently);
+  await cluster.signal(first, 'SIGKILL');
+  archive.goOn();
+  cluster.start(first);
+  const { exitCode, stderr } = await round;
+  expect(exitCode, stderr).toBe(0);
+  expect(stderr).toContain(`renewed from ${first}`);
+  expect([archive.offsets, exports]).toEqual([[0, 50, 100], 1]);
+  expect(existsSync(join(secondRepo, 'datastore/chain', imported))).toBe(true);
+  expect(globSync(join(cluster.dir, '*repo/bellwether-snapshot*'))).toEqual([]);
 });

@@ -9,7 +9,9 @@ import { readReplaced, withoutSettings } from '../../src/daemons/kubo/kubo-setti
 import { prepareStore, returnToOldStore } from '../../src/daemons/lotus/chain-store.ts';
 import { readNote } from '../../src/daemons/process.ts';
 import { changedOptions } from '../../src/daemons/start-conditions.ts';
+import { downloadPath, readSnapshotNote } from '../../src/fleet/filecoin/kept-snapshot.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
+import { createWorld } from '../unit/fleet/filecoin/fetch-model.ts';
 
 test('daemons-1 gives a start without a file its engine, settings and private network', () => {
   const data = join(import.meta.dirname, '../fixtures/formats/daemons-1');
@@ -31,6 +33,15 @@ test('applied-1 undoes its settings, and tells whether they have changed', () =>
   const settings = { 'Import.CidVersion': 1, 'Gateway.NoFetch': true };
   expect(changedOptions(note, { settings, autoHeal: false })).toEqual([]);
   expect(changedOptions(note, { network: 'local' })).toEqual(['network', 'settings']);
+});
+
+test('snapshot-note-1 continues its download', () => {
+  const repo = join(import.meta.dirname, '../fixtures/formats/snapshot-note-1');
+  const { plan, copy } = readSnapshotNote(repo);
+  const download = readFileSync(downloadPath(repo), 'utf8');
+  const world = Object.assign(createWorld(), { copy, download });
+  expect(world.run(present(plan, 'the plan')).type).toBe('switch');
+  expect(world.sentBy).toEqual({ server: 70 });
 });
 
 test('renewal-1 returns to its old chain store', async () => {

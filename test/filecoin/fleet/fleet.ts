@@ -1,5 +1,5 @@
 /** Real agents whose real Lotus nodes follow a test chain. */
-import { mkdtempSync, readFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -92,6 +92,15 @@ export async function createFleet(
     incidents,
     balance,
     outputOf: (name: string): string => readFileSync(join(repoOf(name), '../output.log'), 'utf8'),
+    peakMegabytesOf: (name: string): number => {
+      const status = readFileSync(`/proc/${cluster.node(name).pid()}/status`, 'utf8');
+      return Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1.024e-3);
+    },
+    /** The files of renewals in all repositories. */
+    leftovers: (): string[] =>
+      names.flatMap((name) =>
+        globSync(join(repoOf(name), '**/bellwether-{old,snapshot*,renewal*}')),
+      ),
     allIsWell: () =>
       until('all nodes follow the chain', isWell, {
         deadlineMs: 45 * epochMs,

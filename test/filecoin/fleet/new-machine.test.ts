@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { freeBytesOf } from '../../../src/system/disk-space.ts';
+import { startArchive } from '../../unit/fleet/filecoin/archive.ts';
+import { createPadding } from '../../unit/fleet/filecoin/snapshots.ts';
 import { exportSnapshot } from '../chain/chain.ts';
 import { createFleet, managing, withinEpochs } from './fleet.ts';
 
@@ -51,6 +53,16 @@ test('a new machine gets its chain from a member, and later discards it for room
     .poll(renewal, withinEpochs(30))
     .toMatchObject({ step: 'done', source: master, detail: null });
   await fleet.allIsWell();
+
+  const archive = await startArchive({
+    head: createPadding(),
+    padding: createPadding(),
+    paddings: 5000,
+  });
+  onTestFinished(archive.close);
+  const refused = await renew('--node', fresh, '--from', archive.url, '--discard-old');
+  expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/no\s+room/) });
+  expect(archive.sentBytes).toBeLessThan(archive.size() / 100);
 
   const history = join(blocks, '999999.tmp');
   writeFileSync(history, Buffer.alloc((await freeBytesOf(blocks)) - 20e6));

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { zstdCompressSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { serve } from '../../http-server.ts';
-import { cutOff, exportSnapshot, startChain } from '../chain/chain.ts';
+import { startArchive } from '../../unit/fleet/filecoin/archive.ts';
+import { cutOff, exportSnapshot, fork, startChain } from '../chain/chain.ts';
 import { worker } from '../chain/genesis.ts';
 import { epochMs } from '../chain/lotus-program.ts';
 import { createFleet, managing, withinEpochs } from './fleet.ts';
@@ -37,13 +38,8 @@ const secretsNow = (): unknown =>
     .sort()
     .map((path) => [path, statSync(path).ino, readFileSync(path, 'hex')]);
 
-const leftovers = (): string[] =>
-  names.flatMap((name) =>
-    globSync(join(fleet.repoOf(name), '**/bellwether-{old,snapshot,renewal*}')),
-  );
-
 async function expectSettled(): Promise<void> {
-  await expect.poll(leftovers, withinEpochs(45)).toEqual([]);
+  await expect.poll(fleet.leftovers, withinEpochs(45)).toEqual([]);
   await fleet.allIsWell();
   expect(secretsNow()).toEqual(secrets);
   for (const [name, wallet] of wallets)
@@ -93,6 +89,7 @@ test('--all renews every node under steady calls, and each call gets a fresh hea
   expect(exitCode, all).toBe(0);
   expect(JSON.parse(stdout).renewed.sort()).toEqual(names);
   for (const store of stores) expect(store()).toBe('new');
+  expect(names.filter((name) => fleet.outputOf(name).includes('export started'))).toHaveLength(1);
   await expectSettled();
 });
 
@@ -111,6 +108,28 @@ test('a snapshot that is cut short, damaged or foreign leaves the old process ru
     expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(cause) });
   }
   expect(await fleet.lotusOf(target)).toMatchObject({ pid, state: 'running' });
+});
+
+test('a snapshot that changes on the server, or is of a fork, leaves the old process', async () => {
+  const mend = await fork(fleet.rpcOf('worker-1'));
+  const heightOf = async () => (await fleet.rpcOf('worker-1')('ChainHead')).Height;
+  const forkedAt = await heightOf();
+  await expect.poll(heightOf, withinEpochs(10)).toBeGreaterThan(forkedAt + 1);
+  const forked = await snapshotOf(fleet.repoOf('worker-1')).finally(mend);
+  const archive = await startArchive({ head: await snapshotOf(fleet.chain.repo) });
+  onTestFinished(archive.close);
+  const { pid } = await fleet.lotusOf(target);
+
+  archive.stallsAt = 1000;
+  const changing = renewTarget('--from', archive.url);
+  await expect.poll(renewalOf, withinEpochs(10)).toMatchObject({ bytes: 1000 });
+  archive.publish({ head: forked });
+  archive.goOn();
+  expect(await changing).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('changed') });
+  const { exitCode, stderr } = await renewTarget('--from', archive.url);
+  expect([exitCode, stderr]).toEqual([1, expect.stringMatching(/another\s+branch/)]);
+  expect(await fleet.lotusOf(target)).toMatchObject({ pid, state: 'running' });
+  rmSync(join(fleet.repoOf(target), 'bellwether-snapshot'));
 });
 
 test('it takes a compressed snapshot from a URL, and shows no secret of that URL', async () => {
@@ -143,19 +162,19 @@ const stageOf = (): string | undefined =>
 // A moment is a step that the agent shows, or a stage in its note.
 test.for([
   { killed: 'agent', moment: 'fetching', ends: /old/ },
-  { killed: 'agent', moment: 'verifying', ends: /old/ },
-  { killed: 'agent', moment: 'importing', ends: /old/ },
-  { killed: 'agent', moment: 'ready', ends: /old|new/ },
+  { killed: 'agent', moment: 'verifying', ends: /new/ },
+  { killed: 'agent', moment: 'importing', ends: /new/ },
+  { killed: 'agent', moment: 'ready', ends: /new/ },
   { killed: 'agent', moment: 'import', ends: /new/ },
   { killed: 'machine', moment: 'import', ends: /new/ },
   { killed: 'machine', moment: 'trial', ends: /new/ },
-  { killed: 'donor', moment: 'fetching', ends: /new/ },
+  { killed: 'donor', moment: 'fetching', ends: /old/ },
   { killed: 'donor', moment: 'verifying', ends: /new/ },
   { killed: 'donor', moment: 'import', ends: /new/ },
   { killed: 'donor', moment: 'trial', ends: /new/ },
 ])('with the $killed killed at $moment, it ends on a whole chain', async (one) => {
   const store = mark(target);
-  const { body } = await fleet.act(target, 'POST', 'lotus/renew', { confirm: true });
+  await fleet.act(target, 'POST', 'lotus/renew', { confirm: true });
   const isReached = async (): Promise<boolean> => {
     if (one.moment === 'ready') return stageOf() !== undefined;
     const { renewal, pid } = await fleet.lotusOf(target);
@@ -163,14 +182,14 @@ test.for([
     return [renewal?.step, stageOf()].includes(one.moment) && pid !== null;
   };
   await expect.poll(isReached, { ...withinEpochs(30), interval: 20 }).toBe(true);
-  const name = one.killed === 'donor' ? (body.renewal?.source ?? '') : target;
+  const name = one.killed === 'donor' ? ((await renewalOf())?.source ?? '') : target;
   const { pid } = await fleet.lotusOf(name);
   await fleet.signal(name, 'SIGKILL');
   if (one.killed !== 'agent') process.kill(pid ?? Number.NaN, 'SIGKILL');
   fleet.start(name);
   await fleet.leader();
-  if (name !== target)
-    await expect.poll(renewalOf, withinEpochs(45)).toMatchObject({ step: 'done' });
+  const step = one.ends.test('new') ? 'done' : 'failed';
+  await expect.poll(renewalOf, withinEpochs(45)).toMatchObject({ step });
   await expectSettled();
   expect(store()).toMatch(one.ends);
 });

@@ -2,14 +2,13 @@
  * 5 GB along a snapshot's path. The donor watches the chain's producer through a proxy, which pads
  * the real export with a block of random bytes, again and again. The real Lotus imports the result.
  */
-import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { serve } from '../../http-server.ts';
-import { blockOf, sectionOf, serveExports } from '../../unit/fleet/filecoin/snapshots.ts';
+import { createPadding, serveExports } from '../../unit/fleet/filecoin/snapshots.ts';
 import { exportSnapshot } from '../chain/chain.ts';
 import { createFleet, managing, withinEpochs } from './fleet.ts';
 
@@ -33,8 +32,7 @@ test('both agents stay under 300 MB, and there is no election', {
   onTestFinished(fleet.stop);
   const file = join(fleet.dir, 'export.car');
   await exportSnapshot(fleet.chain.repo, file);
-  const blocks = Array.from({ length: 32 }, () => sectionOf(blockOf(randomBytes(32_000))));
-  const padding = Buffer.concat(blocks);
+  const padding = createPadding();
   serveExports(proxy.server, function* () {
     yield readFileSync(file);
     for (let sent = 0; sent < streamBytes; sent += padding.length) yield padding;
@@ -55,10 +53,7 @@ test('both agents stay under 300 MB, and there is no election', {
     fileBytes = renewal.bytesTotal ?? fileBytes;
     ({ renewal } = await fleet.lotusOf(target));
   }
-  const peaks = [donor, target].map((name) => {
-    const status = readFileSync(`/proc/${fleet.node(name).pid()}/status`, 'utf8');
-    return Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1.024e-3);
-  });
+  const peaks = [donor, target].map(fleet.peakMegabytesOf);
   console.log(`peaks: ${peaks.join(' and ')} MB; seconds: ${JSON.stringify(seconds)}`);
   expect(renewal).toMatchObject({ step: 'done', detail: null });
   expect(fileBytes).toBeGreaterThan(streamBytes * 0.999);

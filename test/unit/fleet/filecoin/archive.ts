@@ -49,10 +49,11 @@ export async function startArchive(first: ArchivedFile) {
     state.offsets.push(from);
     const range = from > 0 && { 'content-range': `bytes ${from}-${total - 1}/${total}` };
     response.writeHead(range ? 206 : 200, { etag, 'content-length': total - from, ...range });
-    const to = Math.min(state.breaks.find((at) => at > from) ?? total, state.stallsAt);
+    const { stallsAt } = state;
+    const to = Math.min(state.breaks.find((at) => at > from) ?? total, stallsAt);
     const parts = Readable.from(partsOf(file, from, to), { highWaterMark: 1 });
     await pipeline(parts, response, { end: to === total });
-    if (to === total || to === state.stallsAt) return undefined;
+    if (to === total || to === stallsAt) return undefined;
     state.breaks = state.breaks.filter((at) => at !== to);
     return response.socket?.end();
   });
@@ -61,6 +62,11 @@ export async function startArchive(first: ArchivedFile) {
     url: `${server.url}/latest`,
     close: server.close,
     size: () => sizeOf(file),
+    /** Ends a stall by closing its connection. */
+    goOn: (): void => {
+      state.stallsAt = Number.POSITIVE_INFINITY;
+      server.server.closeAllConnections();
+    },
     publish: (next: ArchivedFile): void => {
       file = next;
       edition += 1;

@@ -2,7 +2,7 @@
  * A disk, an archive and members for the steps that fetch a snapshot. A file is a text with one
  * letter for each byte, so the bytes of two snapshots in one file show.
  */
-import { expect } from 'vitest';
+import { ok } from 'node:assert';
 import type { BranchAnswers } from '../../../../src/fleet/filecoin/rules/branch.ts';
 import {
   type FetchAction,
@@ -171,12 +171,10 @@ export function createWorld() {
       world.actions.push(action.type);
       world.onAction(action);
       const event = world.isCancelled ? cancelled : perform(action);
-      expect(new Set(world.download.replaceAll('!', '')).size, 'two files are mixed').toBeLessThan(
-        2,
-      );
+      ok(new Set(world.download.replaceAll('!', '')).size < 2, 'two files are mixed');
       step = stepFetch(step, event, facts());
     }
-    return expect.unreachable('the renewal does not end');
+    throw new Error('the renewal does not end');
   }
 
   return world;

@@ -1,4 +1,5 @@
 /** Made-up Filecoin snapshots, and a server that exports them as Lotus does. */
+import { randomBytes } from 'node:crypto';
 import type { Server } from 'node:http';
 import { promisify } from 'node:util';
 import { code, encode } from '@ipld/dag-cbor';
@@ -30,6 +31,10 @@ export const carOf = (blocks: readonly Block[]): Buffer =>
     withLength(encode({ version: 1, roots: [blocks[0]?.cid] })),
     ...blocks.map(sectionOf),
   ]);
+
+/** A megabyte of blocks that nothing links to. A snapshot may have it any number of times. */
+export const createPadding = (): Buffer =>
+  Buffer.concat(Array.from({ length: 32 }, () => sectionOf(blockOf(randomBytes(32_000)))));
 
 /** A head with its state, directly on the genesis of this network. */
 export function chainOf(network: string, headHeight = 7, branch = 0) {
