@@ -19,6 +19,8 @@ export interface DaemonRound {
   readonly type: Daemon['type'];
   /** What has happened to a daemon afterwards. It is also the key of their list in JSON. */
   readonly done: 'restarted' | 'renewed';
+  /** The asked node goes before the others that serve, or before the others that don't. */
+  readonly beginsHere?: boolean;
   /** A further reason to skip a daemon. */
   readonly whyNot?: (view: DaemonView) => string | null;
   work(node: string, say: (text: string) => void, isLast: boolean): Promise<unknown>;
@@ -68,8 +70,11 @@ export async function inDaemonRound(
     return reason === null ? [] : [{ node: one.member.name, reason }];
   });
   for (const { node, reason } of skipped) say(`${node}: skipped: ${reason}`);
-  const placeOf = ({ member, daemons }: MemberDaemons): number =>
-    whyUnready(daemons, type) === null ? Number(member.name === election.leader?.name) : -1;
+  function placeOf({ member, daemons }: MemberDaemons): number {
+    const isFirst = round.beginsHere === true && member.name === asked.name;
+    if (whyUnready(daemons, type) !== null) return isFirst ? -3 : -2;
+    return isFirst ? -1 : Number(member.name === election.leader?.name);
+  }
   const nodes = fleet
     .filter((one) => whySkipped(one, round) === null)
     .sort((a, b) => placeOf(a) - placeOf(b))

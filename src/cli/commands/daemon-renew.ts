@@ -92,6 +92,8 @@ async function run(context: Context): Promise<void> {
     return inDaemonRound(context, {
       type: 'lotus',
       done: 'renewed',
+      // The others can then take this machine's file.
+      beginsHere: typeof options.from === 'string' && !options.from.includes('://'),
       whyNot: ({ finding }) => (finding?.facts.node_type === 'forest' ? 'it is Forest' : null),
       work: (node, say, isLast) => renew(context, node, say, !isLast),
     });

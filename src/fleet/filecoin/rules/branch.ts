@@ -9,6 +9,13 @@ export interface BranchAnswers {
   readonly isDisputed: boolean;
 }
 
+export interface BranchContext {
+  /** A node was synced when the renewal was ordered. */
+  readonly hadSyncedNode: boolean;
+  /** A synced member has made the snapshot from its own chain. */
+  readonly isExport: boolean;
+}
+
 export type Branch =
   | { readonly type: 'shared' }
   /** `unknown` may change at the next try. With `unchecked`, there is nothing to wait for. */
@@ -17,7 +24,7 @@ export type Branch =
 export function judgeBranch(
   head: SnapshotHead,
   { synced, isDisputed }: BranchAnswers,
-  hadSyncedNode: boolean,
+  { hadSyncedNode, isExport }: BranchContext,
 ): Branch {
   // The tipset may have gained a block since the export.
   if (synced.some(({ cids }) => cids?.some((cid) => head.cids.includes(cid))))
@@ -32,6 +39,8 @@ export function judgeBranch(
       type: 'unknown',
       why: "the members dispute the chain, so the snapshot can't be checked",
     };
+  // Members before 0.7 export, but don't tell their blocks.
+  if (isExport) return { type: 'shared' };
   if (synced.length === 0 && !hadSyncedNode) return { type: 'unchecked', why: nothingToCompare };
   const why = `no synced node has confirmed the snapshot's head at height ${head.height}`;
   return { type: 'unknown', why };

@@ -369,7 +369,9 @@ function onCompared(state: FetchState, answers: BranchAnswers, facts: FetchFacts
   const { plan } = state;
   const head = present(copyIn(state).head, "the snapshot's head");
   const { height } = head;
-  const branch = judgeBranch(head, answers, plan.hadSyncedNode);
+  const { holder, orderedAt, path } = copyIn(state);
+  const isExport = holder === null && orderedAt === null && path === null;
+  const branch = judgeBranch(head, answers, { hadSyncedNode: plan.hadSyncedNode, isExport });
   if (branch.type === 'unknown' && !plan.force && state.tries < compareTriesMax)
     return again(state, { type: 'compare', height });
   if ((branch.type === 'unknown' || branch.type === 'other') && !plan.force)

@@ -34,7 +34,11 @@ if (flags.has('import-snapshot')) {
   while (existsSync(join(repo, 'hold'))) await wait(20);
   if (flags.get('halt-after-import') === 'true') process.exit(0);
 }
-const { url } = await startRpcServer(followingMethods());
+const { url } = await startRpcServer(
+  followingMethods()
+    .set('Filecoin.F3IsRunning', { result: true })
+    .set('Filecoin.F3GetLatestCertificate', { result: { ECChain: [{ Epoch: 1 }] } }),
+);
 serves = true;
 writeFileSync(join(repo, 'token'), rpcToken);
 writeFileSync(join(repo, 'api'), `/ip4/127.0.0.1/tcp/${new URL(url).port}/http`);

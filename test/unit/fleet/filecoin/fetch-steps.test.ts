@@ -187,6 +187,22 @@ describe('checks', () => {
     expect(world.copy?.warning).toBeNull();
   });
 
+  test("a member's export needs no confirmation, but fails if a synced node contradicts it", () => {
+    const endWith = (answers: World['answers']) =>
+      worldWith({ donors: { m1: 'exports' }, answers }).run(planOf(exporting));
+    expect(endWith(unanswered)).toMatchObject(switched);
+    expect(endWith({ ...unanswered, isDisputed: true })).toEqual(failed('dispute'));
+    expect(endWith({ synced: [{ name: 'm2', cids: ['a'] }], isDisputed: false }).type).toBe('fail');
+  });
+
+  test.for([
+    ["a member's file", { holders: { m1: { file: whole('a'), key: 'file' } } }],
+    ["the operator's file", { operatorsFile: whole('a') }],
+  ] as const)('%s needs a confirmation', ([, more]) => {
+    const world = worldWith({ ...more, answers: unanswered });
+    expect(world.run(planOf(fromFile))).toEqual(failed('no synced node has confirmed'));
+  });
+
   test('a fleet without a synced node goes on, and says that it had nothing to compare', () => {
     const plan = planOf({ hadSyncedNode: false });
     const world = worldWith({ answers: { synced: [], isDisputed: false } });
