@@ -4,12 +4,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { contend, overlapsIn, runsIn } from './locked-jobs.ts';
+import { send } from './requests.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const poll = <T>(ask: () => T) => expect.poll(ask, { timeout: 60_000, interval: 50 });
 let cluster: Cluster;
 
 const on = (name: string) => ['--url', cluster.node(name).url, '--data', cluster.node(name).data];
+const at = (name: string) => ({ url: cluster.node(name).url, token: cluster.token(name) });
 const lock = (name: string, ...words: string[]) =>
   runCommand(cluster.program, ['lock', ...on(name), ...words], { input: 'from stdin' });
 
@@ -81,6 +83,19 @@ test.each([
     expect([7, null]).toContain((await first.ended).exit);
   },
 );
+
+test('a frozen guard keeps no lock, whether its job has ended or runs on', async () => {
+  const freeze = 'kill -STOP $PPID';
+  const orderly = `trap 'echo told; exit' TERM; ${freeze}; sleep 600 & wait`;
+  const frozen = (name: string, job: string) =>
+    lock('master-2', name, '--ttl', '5s', '--', 'sh', '-c', job);
+  expect(await Promise.all([frozen('ended', freeze), frozen('running', orderly)])).toMatchObject([
+    { exit: 7, err: expect.stringContaining('its guard was stopped') },
+    { exit: 7, out: 'told\n' },
+  ]);
+  for (const name of ['ended', 'running'])
+    expect(await send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({ status: 404 });
+});
 
 test('a failover interrupts no job, and a frozen agent ends it', async () => {
   const jobs = jobsOf('failover');

@@ -12,11 +12,14 @@ export interface GuardOrder extends Pick<Timetable, 'termMs' | 'killMs'> {
   readonly sent: Instant;
 }
 
-/** The guard's only message. It comes when the job's own process has ended. */
+/** The command asks this before each renewal, and the guard answers with the same word. */
+export const awake = 'awake';
+
+/** The guard sends this when the job's own process has ended. */
 export interface GuardReport {
   /** As a shell reports it. */
   readonly code: number;
-  /** Whether the guard had told the job to end, because the lock was not renewed. */
+  /** Whether the job had been told to end, because the lock was not renewed. */
   readonly hasLapsed: boolean;
   /** Why the job could not be started. */
   readonly error?: string;

@@ -10,7 +10,7 @@ import type { Ms } from '../../base/brand.ts';
 import { systemCode } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { listenersOf } from '../../daemons/proc.ts';
-import { deadlinePollMs, type GuardOrder, type GuardReport } from './guard-api.ts';
+import { awake, deadlinePollMs, type GuardOrder, type GuardReport } from './guard-api.ts';
 import { type Instant, msSince } from './instant.ts';
 
 /** What a job leaves behind, such as the reader of its log, gets this long before each signal. */
@@ -65,8 +65,9 @@ function runJob(): Promise<Omit<GuardReport, 'hasLapsed'>> {
 
 // The signals for the job reach the whole group.
 for (const name of passedSignals) process.on(`SIG${name}`, () => undefined);
-process.on('message', (renewed: Instant) => {
-  if (!hasLapsed) sent = renewed;
+process.on('message', (message: Instant | typeof awake) => {
+  if (message === awake) process.send?.(awake, () => undefined);
+  else if (!hasLapsed) sent = message;
 });
 process.on('disconnect', lapse);
 // If the guard and the command are killed together, this shell's input ends. It kills the group.

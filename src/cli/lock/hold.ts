@@ -42,6 +42,11 @@ async function keepRenewing(
   for (;;) {
     await pause(failure === null ? Math.max(0, renewMs - msSince(confirmed)) : retryMs, signal);
     if (signal.aborted) return failure;
+    // Only the guard sees the job end, so a frozen one would keep the lock for ever.
+    if (!(await job.isWatched())) {
+      failure = 'its guard was stopped or killed';
+      continue;
+    }
     const sent = instantNow();
     try {
       await client.renewLock({ name, timeoutMs, body: { fence } }, { timeoutMs, signal });
