@@ -88,10 +88,10 @@ test('a frozen guard keeps no lock, whether its job has ended or runs on', async
   const freeze = 'kill -STOP $PPID';
   const orderly = `trap 'echo told; exit' TERM; ${freeze}; sleep 600 & wait`;
   const frozen = (name: string, job: string) =>
-    lock('master-2', name, '--ttl', '5s', '--', 'sh', '-c', job);
+    lock('master-2', name, '--ttl', '5s', '--hold', '1h', '--', 'sh', '-c', job);
   expect(await Promise.all([frozen('ended', freeze), frozen('running', orderly)])).toMatchObject([
     { exit: 7, err: expect.stringContaining('its guard was stopped') },
-    { exit: 7, out: 'told\n' },
+    { exit: 7, out: 'told\n', err: expect.stringContaining('hold on the lock running is lost') },
   ]);
   for (const name of ['ended', 'running'])
     expect(await send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({ status: 404 });

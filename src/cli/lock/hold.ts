@@ -6,19 +6,18 @@ import { type Client, ClientError } from '../../client/index.ts';
 import { timetableOf } from '../../locks/rules/timetable.ts';
 import { pause } from '../../system/deadline.ts';
 import { explained } from '../client/failure.ts';
-import { passes } from '../client/poll.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import type { Grant, LockWanted } from './acquire.ts';
 import { type GuardedJob, startGuardedJob } from './guarded-job.ts';
-import { instantNow, msSince } from './instant.ts';
+import { type Instant, instantNow, msSince } from './instant.ts';
+import { lostHoldText, release } from './release.ts';
 
 const retryMs: Ms = 100;
 const leaderPollMs: Ms = 500;
 /** After the lead has moved, a job gets this long to end, or its time to live if that is longer. */
 const windDownMsMin: Ms = 30_000;
-const releaseMsMax: Ms = 5000;
 const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const;
 
 export interface Holding extends LockWanted, Grant {
@@ -29,19 +28,25 @@ export interface Holding extends LockWanted, Grant {
   readonly holdMs: Ms;
 }
 
-/** Resolves with why the last renewal failed, or with null if it succeeded. */
+interface Lease {
+  /** When the last confirmed request was first sent. */
+  readonly confirmed: Instant;
+  /** Why the last renewal failed, or null if it succeeded. */
+  readonly failure: string | null;
+}
+
 async function keepRenewing(
   { client, name, fence, ttlMs, sent: granted }: Holding,
   job: GuardedJob,
   signal: AbortSignal,
-): Promise<string | null> {
+): Promise<Lease> {
   const { renewMs } = timetableOf(ttlMs);
   const timeoutMs = Math.round(Math.max(1500, renewMs));
   let confirmed = granted;
   let failure: string | null = null;
   for (;;) {
     await pause(failure === null ? Math.max(0, renewMs - msSince(confirmed)) : retryMs, signal);
-    if (signal.aborted) return failure;
+    if (signal.aborted) return { confirmed, failure };
     // Only the guard sees the job end, so a frozen one would keep the lock for ever.
     if (!(await job.isWatched())) {
       failure = 'its guard was stopped or killed';
@@ -54,12 +59,13 @@ async function keepRenewing(
       failure = null;
       job.renewed(sent);
     } catch (thrown) {
-      if (signal.aborted) return failure ?? 'the agent has not confirmed a renewal';
+      if (signal.aborted)
+        return { confirmed, failure: failure ?? 'the agent has not confirmed a renewal' };
       failure = errorText(explained(thrown));
       if (!(thrown instanceof ClientError && thrown.code === 'conflict')) continue;
       // Another job may run already.
       job.signal('SIGKILL');
-      return failure;
+      return { confirmed, failure };
     }
   }
 }
@@ -76,20 +82,6 @@ async function endWithLead(holding: Holding, job: GuardedJob, signal: AbortSigna
     job.signal('SIGKILL');
     return;
   }
-}
-
-async function release({ client, io, name, fence }: Holding, holdMs: Ms): Promise<void> {
-  const never = new AbortController().signal;
-  for (const endMs = performance.now() + releaseMsMax; ; await pause(retryMs, never))
-    try {
-      await client.releaseLock({ name, fence, holdMs }, { timeoutMs: releaseMsMax });
-      return;
-    } catch (thrown) {
-      if (passes(thrown) && performance.now() < endMs) continue;
-      const why = clean(errorText(explained(thrown)));
-      io.err(`bellwether: the lock ${name} may stay for its time to live: ${why}\n`);
-      return;
-    }
 }
 
 /** Resolves with the job's exit code. Throws `outcome unknown` if the job was cut short. */
@@ -110,10 +102,15 @@ export async function runUnderLock(holding: Holding): Promise<number> {
   const report = await job.ended;
   done.abort();
   for (const signal of passedSignals) process.off(signal, passOn);
-  const failure = await renewing;
+  const { confirmed, failure } = await renewing;
   const isWhole = report !== null && !report.hasLapsed;
-  const holdMs = isWhole && !report.error ? holding.holdMs - msSince(sent) : 0;
-  await release(holding, Math.max(0, Math.round(holdMs)));
+  const holdLeftMs = (): Ms => holding.holdMs - msSince(sent);
+  await release({
+    ...holding,
+    holdLeftMs: isWhole && !report.error ? holdLeftMs : () => 0,
+    leaseLeftMs: () => ttlMs - msSince(confirmed),
+  });
+  if (!isWhole && holdLeftMs() > 0) io.err(lostHoldText(name, 'the job was cut short'));
   if (report?.error) io.err(`bellwether: ${clean(`${words[0]}: ${report.error}`)}\n`);
   if (isWhole) return report.code;
   const [signal] = received;
