@@ -1,10 +1,12 @@
 /** Asking any member through one port, ranks, the check for monitors, and shared join tokens. */
+import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { JoinToken, Status } from '../../src/client/index.ts';
 import { type Cluster, createCluster, freePorts } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { command } from './operator.ts';
+import { nodeBinary } from './program.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const poll = <T>(ask: () => T) => expect.poll(ask, { timeout: 60_000, interval: 250 });
@@ -24,6 +26,28 @@ const run = (name: string, ...words: string[]) =>
     '--data',
     cluster.node(name).data,
   ]);
+
+/** The complete lines of `--json`. */
+const linesIn = (out: string): { node: string; ok?: false }[] =>
+  out
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
+
+/** Runs `events --all -f` until the test ends. */
+function followAll(...flags: string[]) {
+  const { url, data } = cluster.node('worker-1');
+  const words = ['events', '--all', '-f', '--json', '--url', url, '--data', data, ...flags];
+  const child = spawn(nodeBinary(), [cluster.program, ...words], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let out = '';
+  child.stdout.setEncoding('utf8').on('data', (text) => {
+    out += text;
+  });
+  return { lines: () => linesIn(out) };
+}
 
 beforeAll(async () => {
   const configOf = (name: string) => (name === 'leecher-1' ? { clusterApi: { proxyPort } } : {});
@@ -110,6 +134,18 @@ test("a stream follows another member's events", async () => {
   expect(text).toContain('event: token-created');
 });
 
+test('events --all -f prints the past, and then the new events of each member once', async () => {
+  const flags = ['--type', 'token-created'];
+  const past = await command(cluster, 'worker-1', 'events', '--all', ...flags);
+  expect(past).toMatchObject({ exit: 0, err: '' });
+  const { lines } = followAll(...flags);
+  await poll(lines).toEqual(linesIn(past.out));
+  for (const master of ['master-1', 'master-2'])
+    await command(cluster, master, 'token', 'create', '--role', 'worker');
+  const sources = () => lines().map(({ node }) => node);
+  await poll(() => sources().sort()).toEqual(['master-1', 'master-2', 'master-2']);
+});
+
 test('one token admits as many workers as it has uses, with its rank, until it is revoked', async () => {
   const create = (...flags: string[]) => command(cluster, 'master-1', 'token', 'create', ...flags);
   const joinAs = (name: string, token: string) =>
@@ -161,17 +197,25 @@ test('a higher rank is shown, takes the lead, and is announced by a switchover',
 
 test('events --all names a silent member, and the check reports it', async () => {
   const check = (...flags: string[]) => run('master-1', 'status', '--check', ...flags);
+  const missing = { ok: false, node: 'leecher-1', code: 'unavailable' };
+  const following = followAll('--type', 'started');
+  await poll(following.lines).toContainEqual(
+    expect.objectContaining({ node: 'leecher-1', type: 'started' }),
+  );
   await cluster.signal('leecher-1', 'SIGKILL');
   const all = await command(cluster, 'master-1', 'events', '--all', '--type', 'started');
-  const sources = all.out
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line).node);
+  const lines = linesIn(all.out);
+  const sources = lines.filter(({ ok }) => ok !== false).map(({ node }) => node);
   expect(sources.sort()).toEqual(['master-1', 'master-2', 'worker-1']);
+  expect(lines).toContainEqual(expect.objectContaining(missing));
+  expect(all.exit).toBe(9);
   expect(all.err).toContain('the events of leecher-1 are missing');
+  await poll(following.lines).toContainEqual(expect.objectContaining(missing));
   await poll(check).toMatchObject({
     exit: 2,
     out: expect.stringMatching(/^BELLWETHER CRITICAL: leecher-1 .*\n$/),
   });
   expect([(await check('--node', 'leecher-1')).exit, (await check('--nod')).exit]).toEqual([3, 3]);
+  const ofLeecher = following.lines().filter(({ node }) => node === 'leecher-1');
+  expect(ofLeecher).toMatchObject([{ type: 'started' }, missing]);
 });

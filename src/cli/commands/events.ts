@@ -2,14 +2,14 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import { errorText } from '../../base/error.ts';
+import { asAgentError, errorText } from '../../base/error.ts';
 import { type AgentEvent, ClientError, type EventPage } from '../../client/index.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import { type EventNames, eventText } from '../../wording/event-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { ExitError } from '../exit-code.ts';
+import { ExitError, exitCodes } from '../exit-code.ts';
 import { nodeFlags, parseWholeNumber } from '../option-values.ts';
 import { clean } from '../table.ts';
 import { columns, labelled } from '../terminal.ts';
@@ -75,11 +75,15 @@ interface Following {
   readonly show: (page: EventPage) => void;
   /** Whether the error may pass. */
   readonly mayPass: (thrown: unknown) => boolean;
+  /** Called once for each outage. */
+  readonly onLost: (thrown: unknown) => void;
   readonly isWanted: () => boolean;
 }
 
-async function follow({ io }: Context, options: Options, following: Following): Promise<void> {
-  const { ask, show, mayPass, isWanted } = following;
+const whyOf = (thrown: unknown): string => clean(errorText(explained(thrown)));
+
+async function follow(options: Options, following: Following): Promise<void> {
+  const { ask, show, mayPass, onLost, isWanted } = following;
   let page = following.from;
   let isLost = page === null;
   while (isWanted()) {
@@ -91,7 +95,7 @@ async function follow({ io }: Context, options: Options, following: Following): 
       isLost = false;
     } catch (thrown) {
       if (!mayPass(thrown)) throw thrown;
-      if (!isLost) io.err(`bellwether: ${clean(errorText(explained(thrown)))}; trying again\n`);
+      if (!isLost) onLost(thrown);
       isLost = true;
     }
   }
@@ -109,8 +113,10 @@ async function eventsOfOne(context: Context, options: Options): Promise<void> {
   }
   const from = await pastOf(ask, options);
   show(from);
-  if (options.follow)
-    await follow(context, options, { ask, from, show, mayPass: passes, isWanted: () => true });
+  if (!options.follow) return;
+  const onLost = (thrown: unknown): void =>
+    context.io.err(`bellwether: ${whyOf(thrown)}; trying again\n`);
+  await follow(options, { ask, from, show, mayPass: passes, onLost, isWanted: () => true });
 }
 
 /** A member may be down, of an older release or just removed, and the others still count. */
@@ -118,8 +124,16 @@ const isOfOneMember = (thrown: unknown): boolean =>
   passes(thrown) ||
   (thrown instanceof ClientError && ['not-built', 'not-found'].includes(thrown.code));
 
+/** With `--json`, the line has the form of a failure, and so can't be taken for an event. */
+function reportMissing({ io, json, options }: Context, node: string, thrown: unknown): void {
+  const { code } = thrown instanceof ClientError ? thrown : asAgentError(thrown);
+  const detail = `the events of ${node} are missing: ${whyOf(thrown)}`;
+  if (json) io.out(`${JSON.stringify({ ok: false, node, code, detail })}\n`);
+  io.err(`bellwether: ${detail}${options.follow ? '; trying again' : ''}\n`);
+}
+
 async function eventsOfAll(context: Context, options: Options): Promise<void> {
-  const { client, io, print } = context;
+  const { client, print } = context;
   const memberNames = async (): Promise<string[]> =>
     (await client.listMembers()).members.map(({ name }) => name);
   let names = await memberNames();
@@ -129,35 +143,37 @@ async function eventsOfAll(context: Context, options: Options): Promise<void> {
 
   const slots = createSemaphore(membersAtOnce);
   const pages = new Map<string, EventPage>();
+  const missing = new Map<string, unknown>();
   async function read(node: string): Promise<void> {
     try {
       pages.set(node, await pastOf(askerOf(context, node), options));
     } catch (thrown) {
       if (!isOfOneMember(thrown)) throw thrown;
-      const why = clean(errorText(explained(thrown)));
-      io.err(`bellwether: the events of ${node} are missing: ${why}\n`);
+      missing.set(node, thrown);
     }
   }
   await Promise.all(names.map((node) => slots.run(() => read(node))));
-  if (pages.size === 0) throw new ExitError('not now', 'no member has answered');
   const past = [...pages]
     .flatMap(([node, page]) => page.events.map((event) => ({ node, event, page })))
     .sort((a, b) => Date.parse(a.event.at) - Date.parse(b.event.at));
   for (const { node, event, page } of lastOf(past, options.last)) show(node, event, page);
-  if (!options.follow) return;
+  for (const [node, thrown] of missing) reportMissing(context, node, thrown);
+  if (pages.size === 0) throw new ExitError('not now', 'no member has answered');
+  if (!options.follow) return context.exit(missing.size === 0 ? exitCodes.ok : exitCodes['not now']);
 
   // Each member has its own loop, so that a silent one holds up no other.
   const followed = new Set<string>();
   const failure = Promise.withResolvers<never>();
   function begin(node: string): void {
     followed.add(node);
-    follow(context, options, {
+    follow(options, {
       ask: askerOf(context, node),
       from: pages.get(node) ?? null,
       show: (page) => {
         for (const event of page.events) show(node, event, page);
       },
       mayPass: isOfOneMember,
+      onLost: (thrown) => reportMissing(context, node, thrown),
       isWanted: () => names.includes(node),
     }).then(() => {
       followed.delete(node);
@@ -184,6 +200,6 @@ export function addEventsCommand(program: Command, act: Act): void {
     .option('-n, --last <count>', 'how many past events, up to 1000', parseWholeNumber, 30)
     .option('--type <prefix>', 'only types that begin with this, such as member or daemon')
     .option(...nodeFlags)
-    .addOption(new Option('--all', "merge all members' events by their times").conflicts('node'))
+    .addOption(new Option('--all', "merge all members' events; exits with 9 if a member's are missing").conflicts('node'))
     .action(act(events));
 }
