@@ -159,7 +159,8 @@ async function eventsOfAll(context: Context, options: Options): Promise<void> {
   for (const { node, event, page } of lastOf(past, options.last)) show(node, event, page);
   for (const [node, thrown] of missing) reportMissing(context, node, thrown);
   if (pages.size === 0) throw new ExitError('not now', 'no member has answered');
-  if (!options.follow) return context.exit(missing.size === 0 ? exitCodes.ok : exitCodes['not now']);
+  if (!options.follow)
+    return context.exit(missing.size === 0 ? exitCodes.ok : exitCodes['not now']);
 
   // Each member has its own loop, so that a silent one holds up no other.
   const followed = new Set<string>();
@@ -200,6 +201,11 @@ export function addEventsCommand(program: Command, act: Act): void {
     .option('-n, --last <count>', 'how many past events, up to 1000', parseWholeNumber, 30)
     .option('--type <prefix>', 'only types that begin with this, such as member or daemon')
     .option(...nodeFlags)
-    .addOption(new Option('--all', "merge all members' events; exits with 9 if a member's are missing").conflicts('node'))
+    .addOption(
+      new Option(
+        '--all',
+        "merge all members' events; exits with 9 if a member's are missing",
+      ).conflicts('node'),
+    )
     .action(act(events));
 }

@@ -52,7 +52,9 @@ export async function release(order: Release): Promise<void> {
         return;
       }
       if (wantsHold && attempt === 1)
-        io.err(`bellwether: the hold on the lock ${name} is not stored yet: ${why}; trying again\n`);
+        io.err(
+          `bellwether: the hold on the lock ${name} is not stored yet: ${why}; trying again\n`,
+        );
     }
     await wait(retryMs);
   }
