@@ -259,7 +259,8 @@ export function addStatusCommands(program: Command, act: Act): void {
     .addOption(
       new Option(
         '--check',
-        'print one line, and exit with 0 (fine), 1 (warning), 2 (critical) or 3 (unknown)',
+        'print one line, and exit with 0 (fine), 1 (warning), 2 (critical) or 3 (unknown); ' +
+          'warnings about the set-up do not count',
       ).conflicts('watch'),
     )
     .action(act(status, reportFailedCheck));

@@ -19,3 +19,9 @@ test.each([
 ])('the incidents %j with the reason %s give %j', (severities, reason, start) =>
   expect(lineOf(severities, reason)).toContain(`BELLWETHER ${start}`),
 );
+
+test('a warning about the set-up does not count', () => {
+  const warnings = [{ code: 'only-master', detail: 'one master', remedy: 'add another' }];
+  const page = { incidents: [], degradedReason: null, election: {}, counts: {}, warnings };
+  expect(checkOf(page as unknown as Status).state).toBe('OK');
+});
