@@ -15,6 +15,8 @@ import { type Instant, instantNow, msSince } from './instant.ts';
 import { lostHoldText, release } from './release.ts';
 
 const retryMs: Ms = 100;
+/** The limit of one attempt. The agent refuses a `timeoutMs` above a minute. */
+const renewalMs = { min: 1500, max: 10_000 } as const;
 const leaderPollMs: Ms = 500;
 /** After the lead has moved, a job gets this long to end, or its time to live if that is longer. */
 const windDownMsMin: Ms = 30_000;
@@ -41,7 +43,7 @@ async function keepRenewing(
   signal: AbortSignal,
 ): Promise<Lease> {
   const { renewMs } = timetableOf(ttlMs);
-  const timeoutMs = Math.round(Math.max(1500, renewMs));
+  const timeoutMs = Math.round(Math.min(Math.max(renewalMs.min, renewMs), renewalMs.max));
   let confirmed = granted;
   let failure: string | null = null;
   for (;;) {
