@@ -71,10 +71,12 @@ export function startLocks(deps: LockDeps): Locks {
   ): Promise<T> {
     if (caller.only !== null) throw beyondName(caller);
     checkScope(caller, 'write');
+    const planEarly = async (): Promise<Plan<T> | null> =>
+      plan(await readLock(stores.catalog, name));
     return commit(
       (command) => replica.proposer.propose(command, { idempotency: null, timeoutMs }),
       async (attempt) => {
-        const early = attempt === 1 ? await plan(await readLock(stores.catalog, name)) : null;
+        const early = attempt === 1 ? await planEarly().catch(() => null) : null;
         if (early !== null) return early;
         await replica.read(timeoutMs);
         const row = await readLock(stores.catalog, name);

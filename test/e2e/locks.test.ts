@@ -1,9 +1,12 @@
 /** `bellwether lock` on real agents, judged by the jobs' own timestamps. */
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Lock } from '../../src/client/index.ts';
+import { locksMax } from '../../src/wire/lock.ts';
 import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
-import { contend, overlapsIn, runsIn } from './locked-jobs.ts';
+import { jobsUnder } from './jobs-under.ts';
+import { overlapsIn, runsIn } from './locked-jobs.ts';
 import { send } from './requests.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
@@ -14,22 +17,6 @@ const on = (name: string) => ['--url', cluster.node(name).url, '--data', cluster
 const at = (name: string) => ({ url: cluster.node(name).url, token: cluster.token(name) });
 const lock = (name: string, ...words: string[]) =>
   runCommand(cluster.program, ['lock', ...on(name), ...words], { input: 'from stdin' });
-
-function jobsOf(lockName: string) {
-  const file = join(cluster.dir, `${lockName}.txt`);
-  function start(node: string, ...flags: string[]) {
-    const contender = contend(cluster.program, [lockName, ...on(node), ...flags], file, 600);
-    onTestFinished(() => void contender.child.kill('SIGKILL'));
-    return contender;
-  }
-  const runs = () => runsIn(file);
-  onTestFinished(() => {
-    // The guard of a job that still runs leads its group.
-    const last = runs().at(-1);
-    if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
-  });
-  return { start, runs };
-}
 
 beforeAll(async () => {
   cluster = await createCluster({ names });
@@ -71,7 +58,7 @@ test.each([
 ] as const)(
   'after the %s gets %s, the next job starts only when the first is gone',
   async (who, signal) => {
-    const jobs = jobsOf(`${who}-${signal}`);
+    const jobs = jobsUnder(cluster, `${who}-${signal}`);
     const first = jobs.start('master-2', '--ttl', '5s');
     await poll(() => jobs.runs().length).toBe(1);
     jobs.start('worker-1');
@@ -98,7 +85,7 @@ test('a frozen guard keeps no lock, whether its job has ended or runs on', async
 });
 
 test('a failover interrupts no job, and a frozen agent ends it', async () => {
-  const jobs = jobsOf('failover');
+  const jobs = jobsUnder(cluster, 'failover');
   const leader = await cluster.leader();
   const [own = '', other = ''] = names.filter((name) => name !== leader);
   const first = jobs.start(own, '--ttl', '10s');
@@ -132,4 +119,22 @@ test('with --leader the job runs beside the leader, and ends in good order when 
   const second = lock(heir, ...flags, 'cat', file);
   await runCommand(cluster.program, ['switchover', '--to', heir, ...on(leader)]);
   expect([await first, await second]).toMatchObject([{ exit: 3 }, { exit: 0, out: 'tidied\n' }]);
+});
+
+test('the lock after the last of 256 is refused, until one is released', async () => {
+  const ask = (request: string, body?: object) => send(at('master-1'), request, { body });
+  const take = (name: string) => ask(`POST /v1/locks/${name}`, { ttlMs: '5m' });
+  const held = async () => (await ask('GET /v1/locks')).json.locks as Lock[];
+  // The locks of earlier tests would run out in between.
+  for (const { name, fence } of await held()) await ask(`DELETE /v1/locks/${name}?fence=${fence}`);
+  const grants = await Promise.all(Array.from({ length: locksMax }, (_, n) => take(`n${n}`)));
+  expect(grants.filter(({ ok }) => ok)).toHaveLength(256);
+  expect(await lock('master-1', 'more', '--no-wait', '--', 'true')).toMatchObject({
+    exit: 9,
+    err: expect.stringContaining('256 locks are held'),
+  });
+  const fence = grants[0]?.json.fence;
+  expect(await ask('POST /v1/locks/n0/renew', { fence })).toMatchObject({ status: 200 });
+  await ask(`DELETE /v1/locks/n0?fence=${fence}`);
+  expect(await take('more')).toMatchObject({ status: 200 });
 });

@@ -1,0 +1,23 @@
+/** The jobs of one test under one lock. They end with the test. */
+import { join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import type { Cluster } from './cluster.ts';
+import { contend, runsIn } from './locked-jobs.ts';
+
+export function jobsUnder(cluster: Cluster, lockName: string) {
+  const file = join(cluster.dir, `${lockName}.txt`);
+  function start(node: string, ...flags: string[]) {
+    const { url, data } = cluster.node(node);
+    const words = [lockName, '--url', url, '--data', data, ...flags];
+    const contender = contend(cluster.program, words, file, 600);
+    onTestFinished(() => void contender.child.kill('SIGKILL'));
+    return contender;
+  }
+  const runs = () => runsIn(file);
+  onTestFinished(() => {
+    // The guard of a job that still runs leads its group.
+    const last = runs().at(-1);
+    if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
+  });
+  return { start, runs };
+}
