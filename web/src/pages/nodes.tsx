@@ -27,9 +27,9 @@ function Free({ usage }: { usage: NodeUsage | undefined }): VNode {
   const fullInMs = usage?.fullInMs ?? Number.POSITIVE_INFINITY;
   return (
     <>
-      {size(usage?.bytesFree)}
+      <span>{size(usage?.bytesFree)}</span>{' '}
       {fullInMs < fullInMsMax && (
-        <span class="muted">, {fullInMs === 0 ? 'full' : `full in ${duration(fullInMs)}`}</span>
+        <span class="muted">{fullInMs === 0 ? 'full' : `full in ${duration(fullInMs)}`}</span>
       )}
     </>
   );
