@@ -57,7 +57,7 @@ afterAll(async () => {
 });
 
 test('one node says what it cannot hold, and its gateway outlives a restart and shows elsewhere', async () => {
-  await on('m1', 'init', '--name', 'm1');
+  await on('m1', 'init', '--name', 'm1', '--rank', '4');
   const stop = start('m1', ['agent', ...portFlags(0), '--gateway-port', `${gatewayPort}`]);
   await leads();
   const site = join(folder, 'site');
@@ -92,7 +92,7 @@ test('one node says what it cannot hold, and its gateway outlives a restart and 
   // The agent was killed with its launcher, and did not stop in order.
   expect((await on('m1', 'events', '--json')).out).not.toContain('SIGTERM');
   const token = (await on('m1', 'token', 'create', '--role', 'worker')).out.trim();
-  start('w1', ['join', token, '--name', 'w1', ...portFlags(2)]);
+  start('w1', ['join', token, '--name', 'w1', '--rank', '9', ...portFlags(2)]);
   const link = `http://127.0.0.1:${gatewayPort}/ipns/site/`;
   const ask = (...words: string[]) => on('w1', ...words, '--url', `http://127.0.0.1:${ports[2]}`);
   await expect.poll(async () => (await ask('public')).out, deadline).toContain(link);
@@ -100,4 +100,9 @@ test('one node says what it cannot hold, and its gateway outlives a restart and 
   await expect
     .poll(async () => (await ask('share', '@site/a.txt')).out, deadline)
     .toContain(`:${gatewayPort}/`);
+  // `init` and `join` have put their ranks into the certificates.
+  expect(jsonOf(await ask('members', '--json'))).toMatchObject([
+    { name: 'm1', rank: 3004 },
+    { name: 'w1', rank: 2009 },
+  ]);
 });
