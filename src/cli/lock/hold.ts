@@ -3,7 +3,7 @@ import { constants } from 'node:os';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
-import { timetableOf } from '../../locks/rules/timetable.ts';
+import { renewalPauseMs, timetableOf } from '../../locks/rules/timetable.ts';
 import { pause } from '../../system/deadline.ts';
 import { explained } from '../client/failure.ts';
 import { ExitError } from '../exit-code.ts';
@@ -47,7 +47,8 @@ async function keepRenewing(
   let confirmed = granted;
   let failure: string | null = null;
   for (;;) {
-    await pause(failure === null ? Math.max(0, renewMs - msSince(confirmed)) : retryMs, signal);
+    const usualMs = renewalPauseMs(ttlMs, msSince(confirmed), Date.now());
+    await pause(failure === null ? usualMs : retryMs, signal);
     if (signal.aborted) return { confirmed, failure };
     // Only the guard sees the job end, so a frozen one would keep the lock for ever.
     if (!(await job.isWatched())) {

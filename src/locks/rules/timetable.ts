@@ -24,5 +24,16 @@ export const timetableOf = (ttlMs: Ms): Timetable => ({
   killMs: 0.9 * ttlMs - killingMs,
 });
 
+/**
+ * The pause before the next renewal. Holders renew at multiples of `renewMs` on the wall clock, so
+ * that their entries share messages and syncs. A wrong clock costs that saving and nothing else:
+ * the renewal comes between half of `renewMs` and all of it after the last.
+ */
+export function renewalPauseMs(ttlMs: Ms, passedMs: Ms, wallMs: Ms): Ms {
+  const { renewMs } = timetableOf(ttlMs);
+  const sharedMs = Math.max(renewMs - (wallMs % renewMs), renewMs / 2 - passedMs);
+  return Math.max(0, Math.min(sharedMs, renewMs - passedMs));
+}
+
 /** How long the leader must have seen no renewal. */
 export const takeOverAfterMs = (ttlMs: Ms): Ms => ttlMs + takeOverMarginMs;
