@@ -71,19 +71,23 @@ async function runBy(node: string): Promise<void> {
   // Replace this process where possible, so that a signal to its pid reaches the agent.
   process.execve?.(node, [node, ...args], process.env);
   const { spawn } = await import('node:child_process');
+  const { constants } = await import('node:os');
   const env = { ...process.env, [launcherVariable]: String(process.pid) };
   const child = spawn(node, args, { stdio: 'inherit', env });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+  for (const signal of ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () => {
-      // Ctrl-C reaches both processes; a second signal would make the child exit at once.
-      if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
+      // A terminal's keys reach both processes. The child drops other repeats (signal-echo.ts).
+      const isKey = (signal === 'SIGINT' || signal === 'SIGQUIT') && process.stdin.isTTY;
+      if (!isKey) child.kill(signal);
     });
+  // The first would open Node's debugger here, and the second would end the child too.
+  for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => undefined);
   child.on('error', (error) => {
     process.stderr.write(`bellwether: ${node} can't be run: ${error.message}\n`);
     process.exitCode = 1;
   });
-  child.on('exit', (code) => {
-    process.exitCode = code ?? 1;
+  child.on('exit', (code, signal) => {
+    process.exitCode = signal === null ? (code ?? 1) : 128 + constants.signals[signal];
   });
 }
 

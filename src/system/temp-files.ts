@@ -14,8 +14,9 @@ export async function withTempFiles<T>(path: string, work: () => Promise<T>): Pr
     for (const signal of signals) process.off(signal, end);
   };
   function end(signal: NodeJS.Signals): void {
-    unwatch();
+    // Without a listener, a second signal would end the process during the removal.
     remove();
+    unwatch();
     process.kill(process.pid, signal);
   }
   for (const signal of signals) process.on(signal, end);

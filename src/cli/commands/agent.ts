@@ -37,6 +37,7 @@ import {
   isStartedAgain,
   type ServiceFlags,
 } from '../service-unit.ts';
+import { withoutEchoes } from '../signal-echo.ts';
 import { become, thisProgram } from '../update/program.ts';
 import { recordSettings } from '../update/settings.ts';
 
@@ -71,13 +72,14 @@ const hasTerminal = (): boolean => [0, 1, 2].some(isatty);
 export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
   const { promise, resolve } = Promise.withResolvers<End>();
   let signals = 0;
+  const stop = withoutEchoes((signal) => {
+    if (signal === 'SIGHUP' && !hangsUp) return;
+    signals += 1;
+    if (signals > 1) process.exit(exitCodes.failure);
+    resolve({ reason: signal, exit: exitCodes.ok });
+  });
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
-    process.on(signal, () => {
-      if (signal === 'SIGHUP' && !hangsUp) return;
-      signals += 1;
-      if (signals > 1) process.exit(exitCodes.failure);
-      resolve({ reason: signal, exit: exitCodes.ok });
-    });
+    process.on(signal, () => stop(signal));
   // Rules for log rotation send these. Without a listener, the first opens Node's debugger, which
   // takes no token, and the second ends the process.
   for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => undefined);
