@@ -5,7 +5,13 @@
  */
 
 import { Readable } from 'node:stream';
-import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import type {
+  FastifyInstance,
+  FastifyReply,
+  FastifyRequest,
+  preValidationHookHandler,
+  RouteOptions,
+} from 'fastify';
 import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -22,6 +28,7 @@ import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
 import { listenOn, noSchemas } from './listening.ts';
 import { byHandler } from './name-tokens.ts';
+import { lacksNode, refuseOtherNode } from './other-node.ts';
 import {
   encodingRefusal,
   formRefusal,
@@ -216,11 +223,16 @@ export function createHttpServer(
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;
   });
+  const checkNode: preValidationHookHandler = (request, _reply, done) => {
+    refuseOtherNode(agent, request);
+    done();
+  };
   for (const each of routes) {
     const write = each.access !== 'read';
     const name = `${each.method} ${each.url}`;
     const observe = metrics.observer(name);
     const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
+    const isOnlyLocal = dialect === undefined && lacksNode(each);
     async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.open) return access.checkHost(request);
       const caller = await access.check(request, write, scope, each.forOneName);
@@ -259,6 +271,7 @@ export function createHttpServer(
         observe(reply.statusCode, reply.elapsedTime / 1000);
         done();
       },
+      preValidation: isOnlyLocal ? [checkNode] : [],
       preHandler: each.writesIf === undefined ? [] : [admitChange],
       handler: handle,
     };

@@ -525,3 +525,28 @@ test('a port in use is named', async () => {
     message: expect.stringContaining(String(port)),
   });
 });
+
+test('a route that takes no node refuses the name of another, and ignores other parameters', async () => {
+  const { agent, server } = portOf();
+  Object.assign(agent, { peerId: () => 'peer-1', nameOf: () => 'm1' });
+  const paths = [
+    '/livez',
+    '/readyz',
+    '/readyz/',
+    '/readyz/ipfs',
+    '/leader',
+    '/metrics',
+    '/safe-to-stop',
+    '/v1/locks',
+  ];
+  for (const path of paths) {
+    const answer = await server.inject({ url: `${path}?node=m2`, headers: auth });
+    expect([answer.statusCode, answer.json().detail], path).toEqual([
+      400,
+      expect.stringContaining('ask that machine'),
+    ]);
+  }
+  for (const url of ['/livez?node=m1', '/readyz?verbose=1'])
+    expect((await server.inject(url)).statusCode, url).toBe(200);
+  expect((await server.inject('/?node=m2')).statusCode).not.toBe(400);
+});
