@@ -72,6 +72,8 @@ interface Following {
   readonly ask: Ask;
   /** null if the member has not answered yet. */
   readonly from: EventPage | null;
+  /** For a member that has joined since the start: none of its events is a past one. */
+  readonly isNew?: boolean;
   readonly show: (page: EventPage) => void;
   /** Whether the error may pass. */
   readonly mayPass: (thrown: unknown) => boolean;
@@ -84,16 +86,19 @@ const whyOf = (thrown: unknown): string => clean(errorText(explained(thrown)));
 
 async function follow(options: Options, following: Following): Promise<void> {
   const { ask, show, mayPass, onLost, isWanted } = following;
+  const first = (): Promise<EventPage> =>
+    following.isNew ? ask({ after: 0 }) : pastOf(ask, options);
   let page = following.from;
   let isLost = page === null;
   while (isWanted()) {
     await wait(!isLost && page?.events.length === pageLimit ? 0 : pollMs);
     try {
       // An agent that is stopping or joining gives no name.
-      page = page ? { ...page, ...(await ask({ after: page.next })) } : await pastOf(ask, options);
+      page = page ? { ...page, ...(await ask({ after: page.next })) } : await first();
       show({ ...page, events: wantedIn(page, options) });
       isLost = false;
     } catch (thrown) {
+      if (!isWanted()) return;
       if (!mayPass(thrown)) throw thrown;
       if (!isLost) onLost(thrown);
       isLost = true;
@@ -170,6 +175,7 @@ async function eventsOfAll(context: Context, options: Options): Promise<void> {
     follow(options, {
       ask: askerOf(context, node),
       from: pages.get(node) ?? null,
+      isNew: !pages.has(node) && !missing.has(node),
       show: (page) => {
         for (const event of page.events) show(node, event, page);
       },
@@ -179,12 +185,18 @@ async function eventsOfAll(context: Context, options: Options): Promise<void> {
     }).then(() => {
       followed.delete(node);
       pages.delete(node);
+      missing.delete(node);
     }, failure.reject);
   }
-  for (;;) {
-    for (const node of names) if (!followed.has(node)) begin(node);
-    await Promise.race([wait(membersEveryMs), failure.promise]);
-    names = await memberNames().catch(() => names);
+  try {
+    for (;;) {
+      for (const node of names) if (!followed.has(node)) begin(node);
+      await Promise.race([wait(membersEveryMs), failure.promise]);
+      names = await memberNames().catch(() => names);
+    }
+  } finally {
+    // The other loops end too, and do not report their aborted calls.
+    names = [];
   }
 }
 
