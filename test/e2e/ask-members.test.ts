@@ -78,6 +78,15 @@ test('one port gives the status, events and history of each member', async () =>
   });
 });
 
+test('events --all prints a refusal alone, and calls no member missing', async () => {
+  const refused = await Promise.all([
+    run('worker-1', 'events', '--all', '-n', '1001'),
+    run('leecher-1', 'events', '--all'),
+  ]);
+  expect(refused.map(({ exit }) => exit)).toEqual([2, 6]);
+  for (const { err } of refused) expect(err).not.toContain('are missing');
+});
+
 test("a leecher reads no other node, and only a master reads another's audit log", async () => {
   expect((await get('leecher-1', '/status?node=master-1')).status).toBe(403);
   expect((await get('worker-1', '/v1/audit?node=master-1')).status).toBe(403);
@@ -148,11 +157,12 @@ test('events --all -f prints the past, and then the new events of each member on
 
 test('one token admits as many workers as it has uses, with its rank, until it is revoked', async () => {
   const create = (...flags: string[]) => command(cluster, 'master-1', 'token', 'create', ...flags);
-  const joinAs = (name: string, token: string) =>
+  const joinAs = (name: string, token: string, ...flags: string[]) =>
     runCommand(cluster.program, [
       'join',
       token,
       '--no-start',
+      ...flags,
       '--name',
       name,
       '--data',
@@ -162,8 +172,11 @@ test('one token admits as many workers as it has uses, with its rank, until it i
   const shared = jsonOf<{ token: string }>(
     await create('--role', 'worker', '--uses', '2', '--rank', '7'),
   );
-  const joins = await Promise.all(['a', 'b', 'c'].map((name) => joinAs(name, shared.token)));
+  const joins = await Promise.all(
+    ['a', 'b', 'c'].map((name) => joinAs(name, shared.token, '--rank', '9')),
+  );
   expect(joins.map(({ exit }) => exit).sort()).toEqual([0, 0, 6]);
+  expect(joins.find(({ exit }) => exit === 0)?.err).toContain('the token fixes the rank 7');
   for (const uses of ['1', '5']) {
     const { token } = jsonOf<{ token: string }>(await create('--role', 'leecher', '--uses', uses));
     expect(await command(cluster, 'master-2', 'token', 'revoke', token)).toMatchObject({ exit: 0 });
@@ -176,7 +189,7 @@ test('one token admits as many workers as it has uses, with its rank, until it i
   expect(listed.slice(0, 3)).toMatchObject([
     { state: 'revoked', used: 0 },
     { state: 'revoked', used: 0 },
-    { state: 'used', used: 2, uses: 2, rank: 7 },
+    { state: 'used', used: 2, uses: 2, rank: 7, users: { length: 2 } },
   ]);
 });
 

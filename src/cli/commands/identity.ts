@@ -10,8 +10,10 @@ import type { Act } from '../command.ts';
 import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { shutOutText } from '../shut-out-text.ts';
-import { tableOf } from '../table.ts';
+import { firstOf, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
+
+const usersShownMax = 3;
 
 const secondsOf = (text: string): number => durationMs(text) / 1000;
 
@@ -81,7 +83,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
           row.state,
           `${row.used ?? Number(row.usedBy !== null)}/${row.uses ?? 1}`,
           row.expiresAt,
-          row.usedBy ?? '',
+          row.users ? firstOf(row.users, usersShownMax) : (row.usedBy ?? ''),
         ]);
         const head = ['ID', 'ROLE', 'NAME', 'ZONE', 'STATE', 'USES', 'EXPIRES', 'USED BY'];
         print(tokens, () => tableOf(head, rows));

@@ -176,6 +176,14 @@ const lackingText =
   'bellwether: the master runs daemons that this machine lacks. To run them here too, start the ' +
   'agent with a --config file that has these lines:\n';
 
+const otherRankText = (
+  { name, role }: { name: string; role: string },
+  asked: number,
+  given: number,
+): string =>
+  `bellwether: the token fixes the rank ${given}, so the rank ${asked} is ignored. To change it, ` +
+  `run on a master: bellwether role set ${name} ${role} --rank ${asked}\n`;
+
 async function joinBy(token: string, config: Config, json: boolean, io: Io): Promise<string> {
   const { data, nodeId, zone, rank } = config;
   const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
@@ -187,7 +195,11 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
   let keepsKey = folder.node() !== null;
   try {
     const wish = { name: nodeId, zone, rank };
-    const { setup, ...joined } = await joinCluster(folder, token, wish, createSystemClock(), {
+    const {
+      setup,
+      rank: certifiedRank,
+      ...joined
+    } = await joinCluster(folder, token, wish, createSystemClock(), {
       onMaybeUsed: () => {
         keepsKey = true;
       },
@@ -199,6 +211,8 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
       io.out(
         fitted(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`),
       );
+    if (rank !== 0 && rank !== certifiedRank)
+      io.err(wrapped(otherRankText(joined, rank, certifiedRank)));
     const lines = setup === undefined ? [] : linesToAdd(role, setupOf(config), setup);
     if (lines.length > 0) io.err(`${wrapped(lackingText)}${lines.join('\n')}\n`);
     return name;

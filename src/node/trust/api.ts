@@ -30,6 +30,8 @@ export interface TokenReport extends Omit<TokenMade, 'token'> {
   /** The last key that has used it, and their number. */
   readonly usedBy: PeerId | null;
   readonly used: number;
+  /** The name of each, or its key if it is no member. */
+  readonly users: string[];
 }
 
 export type RoleSet = Answer<'RoleChange'>;

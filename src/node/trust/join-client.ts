@@ -19,7 +19,7 @@ import { version } from '../../system/version.ts';
 import { type Claims, decodeClaims, refusalOfClaims } from '../../wire/certificate.ts';
 import { type Enrolled, encodeEnrolment, enrolledSchema } from '../../wire/enrolment.ts';
 import { decodeJoinToken, type JoinToken } from '../../wire/join-token.ts';
-import type { Role } from '../../wire/member.ts';
+import { type Role, rankOf } from '../../wire/member.ts';
 import { parseNetworkKey } from '../../wire/network-key.ts';
 import {
   decodeNodeMessage,
@@ -47,6 +47,8 @@ export interface Joined {
   readonly name: string;
   readonly role: Role;
   readonly zone: string;
+  /** Within the role. */
+  readonly rank: number;
   readonly clusterId: ClusterId;
   readonly peerId: PeerId;
   /** That of the master who admitted this node. */
@@ -231,7 +233,7 @@ export async function joinCluster(
     const session: JoinSession = { mesh, token, verifier, wallMs, hooks, names: new Map() };
     const enrolled = await enrol(session, options, folder.path);
     const { certificate, authority, peers } = enrolled;
-    const { name, role, zone } = await claimsIn(session, peerId, certificate);
+    const { name, role, zone, rank } = await claimsIn(session, peerId, certificate);
     const { clusterId } = token;
     await writeDurably(join(folder.path, networkKeyFile), networkKey);
     await folder.writeNode({ version: 1, state: 'enrolled', name, clusterId, peers });
@@ -240,7 +242,15 @@ export async function joinCluster(
       certificate,
       secret: authority,
     });
-    return { name, role, zone, clusterId, peerId, setup: enrolled.setup };
+    return {
+      name,
+      role,
+      zone,
+      rank: rank - rankOf(role),
+      clusterId,
+      peerId,
+      setup: enrolled.setup,
+    };
   } finally {
     await mesh.stop();
   }

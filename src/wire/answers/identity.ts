@@ -18,6 +18,7 @@ export const JoinToken = z.object({
   state: z.enum(['open', 'used', 'expired', 'revoked']),
   usedBy: text.nullable().describe('The last machine that has used it'),
   used: int.optional().describe('How many machines have'),
+  users: z.array(text).optional().describe('Their names; the peer id of one that is no member'),
 });
 export const JoinTokenList = z.object({ tokens: z.array(JoinToken) });
 

@@ -298,7 +298,8 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
       const unspent = expiresAtMs < clock.wallMs() ? 'expired' : 'open';
       const state = isRevoked ? 'revoked' : users.length >= uses ? 'used' : unspent;
       const use = { uses, used: users.length, usedBy: users.at(-1) ?? null };
-      list.push({ id, role, name, zone, rank, expiresAtMs, state, ...use });
+      const named = users.map((peer) => directory.nameOf(peer));
+      list.push({ id, role, name, zone, rank, expiresAtMs, state, ...use, users: named });
     }
     return list;
   }
