@@ -394,6 +394,8 @@ function locksOf(context: Context, services: Services): Locks {
     features: started(services.features),
     clusterWallMs,
     reachedWallMs,
+    askRow: async (member, name) =>
+      (await services.memberRelay.ask(member, { type: 'lock', name })).row,
   });
 }
 

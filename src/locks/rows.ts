@@ -2,22 +2,19 @@
 import type { Node } from '../node/node.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Answer } from '../wire/answers/answer.ts';
-import { lockRows } from '../wire/lock.ts';
+import { lockRows, locksMax } from '../wire/lock.ts';
 import { fenceOf, type LockRow } from './rules/changes.ts';
 
 type Catalog = Pick<Node['stores']['catalog'], 'query'>;
 
 export type Lock = Answer<'Lock'>;
 
-/** Several times the limit of locks, which grants through several nodes at once may pass. */
-const pageRows = 1000;
-
 export async function readLock(catalog: Catalog, name: string): Promise<LockRow | null> {
   return lockRows.read((await catalog.query('index.get', lockRows.at(name))).value);
 }
 
 export async function readLocks(catalog: Catalog): Promise<LockRow[]> {
-  const range = { ...lockRows.range, after: null, limit: pageRows };
+  const range = { ...lockRows.range, after: null, limit: 2 * locksMax };
   const { entries } = (await catalog.query('index.list', range)).value;
   return entries.flatMap((entry) => lockRows.read(entry) ?? []);
 }

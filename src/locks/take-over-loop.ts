@@ -43,8 +43,8 @@ export function startTakeOverLoop(deps: TakeOverDeps): Pick<ReconcileLoop, 'stop
     if (reign?.term !== term) reign = { term, watch: createTakeOverWatch(monoMs()) };
     const { watch } = reign;
     const rows = await readLocks(stores.catalog);
-    const removals = watch.due(rows, { monoMs: monoMs(), reachedWallMs: deps.reachedWallMs() });
-    await Promise.all(removals.map(propose));
+    const ends = watch.due(rows, { monoMs: monoMs(), reachedWallMs: deps.reachedWallMs() });
+    await Promise.all(ends.map(propose));
     const isOpen = await isEpochOpen(node);
     if (!isOpen && watch.hasOutlastedEpochs(monoMs()))
       await propose(lockEpochRow.put('', { id: node.member.epoch }));

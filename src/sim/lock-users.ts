@@ -6,6 +6,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import {
   fenceOf,
+  type LockChange,
   type LockRow,
   planGrant,
   planRelease,
@@ -13,7 +14,7 @@ import {
 } from '../locks/rules/changes.ts';
 import { createTakeOverWatch, type TakeOverWatch } from '../locks/rules/take-over.ts';
 import { timetableOf } from '../locks/rules/timetable.ts';
-import type { SimpleCommand } from '../wire/command.ts';
+import type { Command } from '../wire/command.ts';
 import { lockRows } from '../wire/lock.ts';
 import { SimFailure } from './failure.ts';
 import { createSimProposer } from './proposer.ts';
@@ -23,10 +24,14 @@ import type { World } from './world.ts';
 
 const name = 'job';
 const epoch = 1;
+/** So few that a stale command often names the right slot, and only its version stops it. */
+const slots = 2;
 const pollMs: Ms = 300;
 
 export interface Contender {
   readonly ttlMs: Ms;
+  /** @default 0 */
+  readonly holdMs?: Ms;
   /** The rate of its clock. */
   readonly rate: number;
   /** How long its next job would run. */
@@ -46,6 +51,7 @@ export interface LockUsers {
 interface Job {
   readonly fence: number;
   readonly doneMs: Ms;
+  readonly holdEndMs: Ms;
   /** In true time. The job ignores SIGTERM. */
   killedMs: Ms;
 }
@@ -66,6 +72,8 @@ export function startLockUsers(world: World, prng: Prng): LockUsers {
     };
     if (last !== null && Math.min(last.doneMs, last.killedMs) > nowMs)
       fail('two-jobs', `the job of fence ${job.fence} starts while that of ${last.fence} runs`);
+    if (last !== null && last.holdEndMs > nowMs)
+      fail('hold', `the job of fence ${job.fence} starts within the hold of ${last.fence}`);
     if (last !== null && job.fence <= last.fence)
       fail('fence', `fence ${job.fence} follows ${last.fence}`);
     last = job;
@@ -82,19 +90,19 @@ export function startLockUsers(world: World, prng: Prng): LockUsers {
       if (reign?.term !== node.term())
         reign = { term: node.term(), watch: createTakeOverWatch(monoMs) };
       const row = rowAt(node);
-      for (const removal of reign.watch.due(row ? [row] : [], { monoMs, reachedWallMs: 0 }))
-        queue.in(prng.pick([0, 0, 3000]), () => proposer.run(removal, 5, () => undefined));
+      for (const end of reign.watch.due(row ? [row] : [], { monoMs, reachedWallMs: queue.nowMs() }))
+        queue.in(prng.pick([0, 0, 3000]), () => proposer.run(end, 5, () => undefined));
     }
     round();
   }
 
-  function add({ ttlMs, rate, jobMs, delayMs, tardiness = () => 1 }: Contender): void {
+  function add({ ttlMs, holdMs = 0, rate, jobMs, delayMs, tardiness = () => 1 }: Contender): void {
     const proposer = createSimProposer(world, prng.fork(), () => world.nodes);
     const { renewMs, termMs, killMs } = timetableOf(ttlMs);
 
     /** `done` gets the index of the applied command, or null. */
     function request(
-      plan: (row: LockRow | null) => SimpleCommand | null | undefined,
+      plan: (row: LockRow | null) => Command | null | undefined,
       done: (index: number | null) => void,
     ): void {
       queue.in(delayMs(), () => {
@@ -113,7 +121,7 @@ export function startLockUsers(world: World, prng: Prng): LockUsers {
       const sentMs = queue.nowMs();
       if (sentMs >= Math.min(job.doneMs, job.killedMs)) {
         if (job.killedMs < job.doneMs) tally.interrupted += 1;
-        request((row) => planRelease(row, job.fence, null), contend);
+        request((row) => planRelease(row, job.fence, queue.nowMs()), contend);
         return;
       }
       request(
@@ -130,16 +138,22 @@ export function startLockUsers(world: World, prng: Prng): LockUsers {
       const wish = { holder: prng.hex(8), node: '', sinceMs: 0, ttlMs, epoch };
       queue.in(prng.range(1, pollMs), () => {
         const sentMs = queue.nowMs();
-        let grant: ReturnType<typeof planGrant> = null;
+        const holdEndMs = sentMs + holdMs;
+        let grant: LockChange | null = null;
         const plan = (row: LockRow | null) => {
-          grant = planGrant(name, row, wish);
+          grant = row === null ? planGrant(name, { ...wish, holdEndMs }, prng.int(slots)) : null;
           return grant?.command;
         };
         request(plan, (index) => {
           const nowMs = queue.nowMs();
           if (index === null || grant === null || nowMs - sentMs >= termMs / rate) return contend();
           const fence = fenceOf(grant.rowAt(index));
-          const job = { fence, doneMs: nowMs + jobMs(), killedMs: sentMs + killMs / rate };
+          const job = {
+            fence,
+            holdEndMs,
+            doneMs: nowMs + jobMs(),
+            killedMs: sentMs + killMs / rate,
+          };
           begin(job);
           queue.in(Math.min(tardiness() * renewMs, job.doneMs - nowMs), () => renew(job));
         });

@@ -10,6 +10,7 @@ import type { CommandOf } from '../wire/command.ts';
 import { type Command, type CommandResult, decodeResult, encodeResult } from '../wire/command.ts';
 import { decodeConfiguration } from '../wire/configuration.ts';
 import type { Entry } from '../wire/entry.ts';
+import { lockRows } from '../wire/lock.ts';
 import type { Role } from '../wire/member.ts';
 import { readEnvelope } from './entry-contents.ts';
 import { createLoggedCertificates, type LoggedCertificates } from './logged-certificates.ts';
@@ -51,6 +52,17 @@ const isAboutContent = (command: Command): boolean =>
   command.type.startsWith('edit.') ||
   ('cid' in command && String(command.cid).startsWith(contentPrefix));
 
+type RowCommand = CommandOf<'index.put' | 'index.rm'>;
+
+/** The commands of a batch that writes or removes a lock with its slot; null for any other. */
+function lockBatchOf(command: Command): readonly RowCommand[] | null {
+  if (command.type !== 'batch') return null;
+  const rows = command.commands.filter(
+    (one) => one.type === 'index.put' || one.type === 'index.rm',
+  );
+  return rows[0]?.key.startsWith(lockRows.range.prefix) ? rows : null;
+}
+
 export const oracleKeyOf = (type: string, key: string): string => `${type}/${key}`;
 
 /** What holds from entry `index` on. */
@@ -65,8 +77,8 @@ function note<T>(histories: Map<string, Since<T>[]>, key: string, since: Since<T
   else history.push(since);
 }
 
-/** `refused` matches every refusal, whatever its text, and `unjudged` every result. */
-type Opinion = CommandResult | 'refused' | 'unjudged';
+/** `refused` matches every refusal, `applied` every success, and `unjudged` every result. */
+type Opinion = CommandResult | 'refused' | 'applied' | 'unjudged';
 
 interface Pin {
   /** Copies wanted at least. */
@@ -107,7 +119,7 @@ export function createOracle(): Oracle {
   const credentials = createLoggedCertificates();
   let members = new Map<PeerId, Role>();
   /** The result that a real catalog is asked for. */
-  let asked: { keep(answer: Uint8Array): void; isRefusal: boolean } | null = null;
+  let asked: { keep(answer: Uint8Array): void; opinion: Opinion } | null = null;
 
   const versionOf = (key: string): number => rows.get(key)?.at(-1)?.value ?? 0;
   const pinOf = (cid: string): Pin | null => pins.get(cid)?.at(-1)?.value ?? null;
@@ -128,6 +140,18 @@ export function createOracle(): Oracle {
     if (version === 0 || (expectedVersion ?? version) !== version) return 'refused';
     note(rows, oracleKeyOf(type, key), { index, value: 0 });
     return done(index, null);
+  }
+
+  /** All or nothing. Each command is about another row. */
+  function changeRows(index: LogIndex, commands: readonly RowCommand[]): Opinion {
+    for (const { type, index: kind, key, expectedVersion } of commands) {
+      const version = versionOf(oracleKeyOf(kind, key));
+      if ((expectedVersion ?? version) !== version) return 'refused';
+      if (type === 'index.rm' && version === 0) return 'refused';
+    }
+    for (const { type, index: kind, key } of commands)
+      note(rows, oracleKeyOf(kind, key), { index, value: type === 'index.put' ? index : 0 });
+    return 'applied';
   }
 
   /** Applies an allocation of the simulated planner, which never relies on a copy. */
@@ -152,6 +176,8 @@ export function createOracle(): Oracle {
   function run(index: LogIndex, command: Command, atMs: Ms): Opinion {
     const { pausedUntilMs } = inForce();
     const paused = pausedUntilMs !== null && atMs < pausedUntilMs;
+    const lockBatch = lockBatchOf(command);
+    if (lockBatch !== null) return changeRows(index, lockBatch);
     if (isAboutContent(command)) return 'unjudged';
     switch (command.type) {
       case 'index.put':
@@ -236,7 +262,7 @@ export function createOracle(): Oracle {
     const keep = (answer: Uint8Array): void => {
       known?.set(seq, answer);
     };
-    asked = typeof opinion === 'string' ? { keep, isRefusal: opinion === 'refused' } : null;
+    asked = typeof opinion === 'string' ? { keep, opinion } : null;
     if (typeof opinion === 'string') return null;
     const answer = encodeResult(opinion);
     keep(answer);
@@ -245,10 +271,13 @@ export function createOracle(): Oracle {
 
   function compare(answer: Uint8Array): string | null {
     if (asked === null) return 'nobody asked';
-    const { keep, isRefusal } = asked;
+    const { keep, opinion } = asked;
     keep(answer);
     asked = null;
-    return isRefusal && decodeResult(answer).ok ? 'it should have been refused' : null;
+    if (opinion === 'unjudged') return null;
+    return decodeResult(answer).ok === (opinion === 'applied')
+      ? null
+      : `it should have been ${opinion}`;
   }
 
   return {

@@ -1,5 +1,6 @@
 /**
  * Asks any member for its own status, events, history and audit log, and answers such questions.
+ * A node whose store has failed asks in the same way for the current row of a lock.
  *
  * The rights are those of the daemons' routes (fleet/daemon-relay.ts). The asked node decides by
  * the sender's certificate: a leecher may read nothing, and only a master may read what needs the
@@ -8,6 +9,8 @@
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
+import { readLock } from '../locks/rows.ts';
+import type { LockRow } from '../locks/rules/changes.ts';
 import type { Monitoring, Point } from '../monitoring/api.ts';
 import type { AuditEntry, AuditLog } from '../node/access/api.ts';
 import type { Node } from '../node/node.ts';
@@ -33,6 +36,7 @@ interface Answers {
   readonly events: EventPage;
   readonly audit: { readonly entries: readonly AuditEntry[]; readonly next: number };
   readonly history: { readonly points: readonly Point[] };
+  readonly lock: { readonly row: LockRow | null };
 }
 type Answer = Answers[keyof Answers] & { readonly isCut?: boolean };
 
@@ -42,7 +46,10 @@ export type AskMember = <Question extends MemberQuestion>(
   question: Question,
 ) => Promise<Answers[Question['type']]>;
 
-type RelayNode = Pick<Node, 'self' | 'mesh' | 'peers' | 'directory' | 'trust'>;
+type RelayNode = Pick<
+  Node,
+  'self' | 'mesh' | 'peers' | 'directory' | 'trust' | 'replica' | 'stores'
+>;
 
 export interface MemberRelayDeps extends EventPageDeps {
   /** Throws `unavailable` before the node has joined. */
@@ -130,6 +137,11 @@ export function createMemberRelay(deps: MemberRelayDeps): MemberRelay {
       case 'history': {
         const { type: _, ...query } = question;
         return { points: await deps.history({ ...query, node: null }) };
+      }
+      case 'lock': {
+        const { replica, stores } = deps.node();
+        await replica.read(timeoutMs);
+        return { row: await readLock(stores.catalog, question.name) };
       }
     }
   }

@@ -14,7 +14,7 @@ export const lockNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
 export const takesLockName =
   'It takes 1 to 64 letters, digits, dots, hyphens and underscores, with a letter or digit first';
 
-const lockSchema = z.object({
+export const lockSchema = z.object({
   /** Identifies one request for the lock, with its repeats. */
   holder: z.string(),
   /** The name of the member through which the lock was taken. */
@@ -27,11 +27,18 @@ const lockSchema = z.object({
   grantIndex: z.int().nullable(),
   /** Set once the job has ended. The lock then stays until this wall time, without renewals. */
   heldUntilMs: z.number().nullable(),
+  /** The hold that came with the grant. It becomes `heldUntilMs` however the job ends. */
+  holdEndMs: z.number().optional(),
+  /** Its row in `lockSlotRows`. */
+  slot: z.int().optional(),
 });
 export type LockValue = z.infer<typeof lockSchema>;
 
 /** By the lock's name. A row's version is the index of its last renewal. */
 export const lockRows = defineRow(`${reservedPrefix}lock/`, lockSchema);
+
+/** A lock comes and goes together with one of `locksMax` slots, so the log keeps the limit. */
+export const lockSlotRows = defineRow(`${reservedPrefix}lock-slot/`, z.object({}));
 
 /** The epoch that has lasted long enough for the locks of earlier epochs to have run out. */
 export const lockEpochRow = defineRow(`${reservedPrefix}lock-epoch`, z.object({ id: z.string() }));

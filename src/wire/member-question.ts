@@ -1,7 +1,8 @@
-/** What one member asks another about that member itself: its status, events, history and audit. */
+/** What one member asks another: its status, events, history and audit, or the row of a lock. */
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { checked } from './decode-checked.ts';
+import { lockSchema } from './lock.ts';
 
 export const memberQuestionRequest = 'member-question';
 
@@ -19,6 +20,7 @@ export const memberQuestionSchema = z.discriminatedUnion('type', [
     toMs: whole,
     stepMs: whole.min(1),
   }),
+  z.object({ type: z.literal('lock'), name: z.string().max(64) }),
 ]);
 export type MemberQuestion = z.infer<typeof memberQuestionSchema>;
 
@@ -34,6 +36,9 @@ const answerSchemas: Readonly<Record<MemberQuestion['type'], z.ZodType>> = {
   events: z.looseObject({ events: numbered, names: z.record(z.string(), z.string()), ...page }),
   audit: z.looseObject({ entries: numbered, ...page }),
   history: z.looseObject({ points: z.array(z.tuple([z.number(), z.number()])) }),
+  lock: z.looseObject({
+    row: z.object({ id: z.string(), value: lockSchema, version: whole }).nullable(),
+  }),
 };
 
 /** An answer is the JSON of its HTTP route, so that the fields keep their order. */

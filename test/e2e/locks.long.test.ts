@@ -1,13 +1,19 @@
 /** Locks through failovers, an outage and a forced epoch, judged by the jobs' own timestamps. */
-import { existsSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { lockTtlMsMax } from '../../src/wire/lock.ts';
-import type { Cluster } from './cluster.ts';
+import { needs } from '../machine.ts';
+import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { jobsUnder } from './jobs-under.ts';
 import { overlapsIn } from './locked-jobs.ts';
 import { command, startCluster } from './operator.ts';
+import { nodeBinary } from './program.ts';
+import { send } from './requests.ts';
+import { fill, pathInside } from './small-disk.ts';
 
 const poll = <T>(ask: () => T, timeout = 60_000) => expect.poll(ask, { timeout, interval: 100 });
 
@@ -43,22 +49,106 @@ test('ten failovers interrupt no job', async () => {
   expect(overlapsIn(jobs.runs())).toEqual([]);
 });
 
-test('--hold is stored after an outage that outlasts a plain release', async () => {
+test('--hold outlasts a killed command, and an agent that is away when the job ends', async () => {
   const cluster = await startCluster(['master-1'], 1);
-  const file = (name: string) => join(cluster.dir, name);
-  const script = 'touch "$0"; until [ -e "$1" ]; do sleep 0.05; done';
-  const job = (name: string) => ['--', 'sh', '-c', script, file(name), file('end')];
-  const held = lock(cluster, 'master-1', 'held', '--ttl', '2m', '--hold', '1h', ...job('held'));
-  const plain = lock(cluster, 'master-1', 'plain', '--ttl', '2m', ...job('plain'));
-  await poll(() => existsSync(file('held')) && existsSync(file('plain'))).toBe(true);
-  await cluster.signal('master-1', 'SIGKILL');
-  writeFileSync(file('end'), '');
-  expect(await plain).toMatchObject({ exit: 0, err: expect.stringContaining('may stay') });
+  const flags = ['--ttl', '5s', '--hold', '1h'];
+  const jobs = jobsUnder(cluster, 'killed');
+  const killed = jobs.start('master-1', ...flags);
+  await poll(() => jobs.runs().length).toBe(1);
+  killed.child.kill('SIGKILL');
+  const killAgent = ['kill', '-KILL', String(cluster.node('master-1').pid())];
+  expect(
+    await lock(cluster, 'master-1', 'away', ...flags, '--', 'sh', '-c', killAgent.join(' ')),
+  ).toMatchObject({ exit: 0, err: expect.stringContaining('may stay') });
   cluster.start('master-1');
-  expect(await held).toMatchObject({ exit: 0, err: expect.not.stringContaining('is lost') });
-  expect(await lock(cluster, 'master-1', 'held', '--no-wait', '--', 'true')).toMatchObject({
-    exit: 9,
-    err: expect.stringContaining('is kept until'),
+  for (const name of ['killed', 'away'])
+    await poll(() => lock(cluster, 'master-1', name, '--no-wait', '--', 'true')).toMatchObject({
+      exit: 9,
+      err: expect.stringContaining('is kept until'),
+    });
+});
+
+test('a node with a full disk takes, renews and releases locks', async (context) => {
+  needs('mounts of its own for a process (unshare --mount)', context);
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const cluster = await createCluster({ names, diskMegabytes: 320 });
+  onTestFinished(cluster.stop);
+  cluster.startAll();
+  await cluster.voters(3);
+  const before = jobsUnder(cluster, 'before');
+  before.start('worker-1', '--ttl', '8s');
+  await poll(() => before.runs().length).toBe(1);
+  const { data, pid } = cluster.node('worker-1');
+  fill(pathInside(Number(pid()), data), 0);
+  await poll(() => cluster.status('worker-1')).toMatchObject({ degradedReason: 'store-failed' });
+  expect(
+    (await runCommand(cluster.program, ['status', '--url', cluster.node('worker-1').url])).out,
+  ).toContain('view may be stale');
+  const failedMs = Date.now();
+  const job = ['after', '--no-wait', '--ttl', '5s', '--', 'sleep'];
+  expect(await lock(cluster, 'worker-1', ...job, '9')).toMatchObject({ exit: 0, err: '' });
+  expect(await lock(cluster, 'master-1', ...job, '0')).toMatchObject({ exit: 0 });
+  expect(before.runs()[0]?.toMs).toBeGreaterThan(failedMs + 8000);
+  // Its own catalog will never show this release.
+  const waiting = lock(cluster, 'worker-1', 'before', '--', 'true');
+  process.kill(-Number(before.runs()[0]?.guard), 'SIGKILL');
+  expect(await waiting).toMatchObject({ exit: 0 });
+  await poll(() => Date.now() - Number(before.runs()[0]?.toMs)).toBeGreaterThan(2000);
+});
+
+test('a burst of takes is refused in part, and cuts no job short', async () => {
+  const cluster = await startCluster(['master-1', 'master-2', 'worker-1'], 3);
+  const at = { url: cluster.node('worker-1').url, token: cluster.token('worker-1') };
+  const jobs = jobsUnder(cluster, 'job');
+  const holder = jobs.start('worker-1', '--ttl', '5s');
+  await poll(() => jobs.runs().length).toBe(1);
+  const take = (_: unknown, n: number) => send(at, `POST /v1/locks/n${n}`, { body: {} });
+  const answers = await Promise.all(Array.from({ length: 600 }, take));
+  const overMs = Date.now();
+  expect(answers.map(({ json }) => json.detail)).toContainEqual(
+    expect.stringContaining('is taking 32 locks'),
+  );
+  await poll(() => jobs.runs()[0]?.toMs).toBeGreaterThan(overMs + 5000);
+  expect(holder.child.exitCode).toBeNull();
+});
+
+test('under a launcher, one SIGTERM to the process group lets the job clean up', async () => {
+  const cluster = await startCluster(['master-1'], 1);
+  const { url, data } = cluster.node('master-1');
+  // Like Node 20, this process is too old for the program, and can't replace itself.
+  const oldNode = join(cluster.dir, 'old-node.cjs');
+  writeFileSync(
+    oldNode,
+    "Object.defineProperty(process.versions, 'node', { value: '20.0.0' }); delete process.execve;",
+  );
+  const main = join(import.meta.dirname, '../../src/cli/main.ts');
+  const script = `trap 'sleep 0.5; echo tidied >"$0"; exit 3' TERM; touch "$0"; sleep 600 & wait`;
+  for (let round = 0; round < 5; round++) {
+    const file = join(cluster.dir, `round-${round}`);
+    const words = ['lock', 'a', '--url', url, '--data', data, '--', 'sh', '-c', script, file];
+    const launcher = spawn(nodeBinary(), ['-r', oldNode, main, ...words], {
+      detached: true,
+      stdio: 'ignore',
+    });
+    onTestFinished(() => void launcher.kill('SIGKILL'));
+    await poll(() => existsSync(file)).toBe(true);
+    process.kill(-Number(launcher.pid), 'SIGTERM');
+    expect(await once(launcher, 'exit')).toEqual([3, null]);
+    expect(readFileSync(file, 'utf8')).toBe('tidied\n');
+  }
+});
+
+test('a --leader job that ignores SIGTERM is killed, and the command says why', async () => {
+  const cluster = await startCluster(['master-1', 'master-2', 'worker-1'], 3);
+  await poll(() => cluster.leader()).toMatch(/^master/);
+  const leader = await cluster.leader();
+  const jobs = jobsUnder(cluster, 'job');
+  const holder = jobs.start(leader, '--leader');
+  await poll(() => jobs.runs().length).toBe(1);
+  await command(cluster, leader, 'switchover', '--to', 'worker-1');
+  expect(await holder.ended).toMatchObject({
+    exit: 7,
+    err: expect.stringContaining('did not end within 30 s'),
   });
 });
 

@@ -48,6 +48,10 @@ test('--hold keeps the lock after a short job, and --no-wait gives up', async ()
   expect(await lock('worker-1', ...cron)).toMatchObject({ exit: 9, out: '' });
   const status = await runCommand(cluster.program, ['status', ...on('worker-1')]);
   expect(status.out).toMatch(/^lock +cron: through master-1, ended, and is kept until/m);
+  const { json } = await send(at('master-1'), 'GET /v1/locks/cron');
+  expect(json).toMatchObject({ staleMs: expect.any(Number) });
+  await send(at('master-1'), `DELETE /v1/locks/cron?fence=${json.fence}&endHold=true`);
+  expect(await send(at('master-1'), 'GET /v1/locks/cron')).toMatchObject({ status: 404 });
 });
 
 test.each([
@@ -71,17 +75,19 @@ test.each([
   },
 );
 
-test('a frozen guard keeps no lock, whether its job has ended or runs on', async () => {
+test('a frozen guard keeps a lock only for its hold, whether its job has ended or runs on', async () => {
   const freeze = 'kill -STOP $PPID';
   const orderly = `trap 'echo told; exit' TERM; ${freeze}; sleep 600 & wait`;
   const frozen = (name: string, job: string) =>
     lock('master-2', name, '--ttl', '5s', '--hold', '1h', '--', 'sh', '-c', job);
   expect(await Promise.all([frozen('ended', freeze), frozen('running', orderly)])).toMatchObject([
     { exit: 7, err: expect.stringContaining('its guard was stopped') },
-    { exit: 7, out: 'told\n', err: expect.stringContaining('hold on the lock running is lost') },
+    { exit: 7, out: 'told\n', err: expect.stringContaining('cut short') },
   ]);
   for (const name of ['ended', 'running'])
-    expect(await send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({ status: 404 });
+    expect(await send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({
+      json: { heldUntil: expect.any(String) },
+    });
 });
 
 test('a failover interrupts no job, and a frozen agent ends it', async () => {
@@ -126,15 +132,30 @@ test('the lock after the last of 256 is refused, until one is released', async (
   const take = (name: string) => ask(`POST /v1/locks/${name}`, { ttlMs: '5m' });
   const held = async () => (await ask('GET /v1/locks')).json.locks as Lock[];
   // The locks of earlier tests would run out in between.
-  for (const { name, fence } of await held()) await ask(`DELETE /v1/locks/${name}?fence=${fence}`);
-  const grants = await Promise.all(Array.from({ length: locksMax }, (_, n) => take(`n${n}`)));
-  expect(grants.filter(({ ok }) => ok)).toHaveLength(256);
+  for (const { name, fence } of await held())
+    await ask(`DELETE /v1/locks/${name}?fence=${fence}&endHold=true`);
+  async function takeThrough(node: string, name: string) {
+    for (;;) {
+      const answer = await send(at(node), `POST /v1/locks/${name}`, { body: { ttlMs: '5m' } });
+      if (!String(answer.json.detail).includes('try again')) return answer;
+    }
+  }
+  // Each line of takes goes on until the limit refuses it.
+  const lines = Array.from({ length: 60 }, async (_, line) => {
+    for (let count = 0; ; count++) {
+      const answer = await takeThrough(names[line % 3] ?? '', `n${line}-${count}`);
+      if (!answer.ok) return { count, detail: answer.json.detail };
+    }
+  });
+  const ends = await Promise.all(lines);
+  for (const { detail } of ends) expect(detail).toContain('256 locks are held');
+  expect(ends.reduce((sum, { count }) => sum + count, 0)).toBe(locksMax);
   expect(await lock('master-1', 'more', '--no-wait', '--', 'true')).toMatchObject({
     exit: 9,
     err: expect.stringContaining('256 locks are held'),
   });
-  const fence = grants[0]?.json.fence;
-  expect(await ask('POST /v1/locks/n0/renew', { fence })).toMatchObject({ status: 200 });
-  await ask(`DELETE /v1/locks/n0?fence=${fence}`);
+  const [{ name, fence }] = (await held()) as [Lock];
+  expect(await ask(`POST /v1/locks/${name}/renew`, { fence })).toMatchObject({ status: 200 });
+  await ask(`DELETE /v1/locks/${name}?fence=${fence}`);
   expect(await take('more')).toMatchObject({ status: 200 });
 });

@@ -17,15 +17,22 @@ const bench = createBench();
 const members = [certificateOf('m1', 'master')];
 bench.apply(bench.log.config({ members, voters: ['m1'], outgoing: null, stateVersion: 5 }));
 
-function grant(name: string) {
-  const wish = { holder: name, node: 'm1', sinceMs: 1e12, ttlMs: 15_000, epoch: 2 };
-  const { command, rowAt } = present(planGrant(name, null, wish), 'a grant');
+function grant(name: string, slot: number) {
+  const wish = {
+    holder: name,
+    node: 'm1',
+    sinceMs: 1e12,
+    ttlMs: 15_000,
+    epoch: 2,
+    holdEndMs: 2e12,
+  };
+  const { command, rowAt } = planGrant(name, wish, slot);
   return rowAt(bench.run(command).index);
 }
 
-grant('running');
-const ended = grant('ended');
-bench.run(present(planRelease(ended, 2e12 + ended.version, 2e12), 'a release'));
+grant('running', 0);
+const ended = grant('ended', 1);
+bench.run(present(planRelease(ended, 2e12 + ended.version, 1e12), 'a release'));
 bench.run(lockEpochRow.put('', { id: epoch }));
 bench.run(sharedTokenRows.put('0'.repeat(16), { usedBy: ['w1', 'w2'], isRevoked: true }));
 const chunks = [...bench.catalog.dump()].map((one) => Buffer.from(one).toString('base64'));

@@ -187,6 +187,8 @@ function statusText(page: Status): string {
     lines.push(['lock', lockText(lock)]);
   const locksLeft = (page.locks?.length ?? 0) - locksShownMax;
   if (locksLeft > 0) lines.push(['lock', `and ${locksLeft} more, which --json lists`]);
+  if (page.locks?.length && page.mode !== 'normal')
+    lines.push(['lock', "this node's view may be stale: these locks may have been released"]);
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
   for (const { name, chain } of page.members)
     if (chain) {

@@ -14,6 +14,8 @@ import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { acquire } from './acquire.ts';
 import { runUnderLock } from './hold.ts';
+import { release } from './release.ts';
+import { exitCodeAfter, watchSignals } from './signals.ts';
 
 interface Options {
   readonly ttl: Ms;
@@ -48,9 +50,30 @@ async function lock({ client, io, args, options, exit }: Context): Promise<void>
   if (words[0] === '') throw new ExitError('usage', 'the command to run is empty');
   if (leader && url?.includes(','))
     throw new ExitError('usage', "--leader takes one URL: that of this machine's agent");
-  const wanted = { name, ttlMs: ttl, waits: wait, needsLead: leader === true };
-  const grant = await acquire(client, io, wanted);
-  exit(await runUnderLock({ ...wanted, ...grant, client, io, words, holdMs: hold }));
+  const wanted = { name, ttlMs: ttl, holdMs: hold, waits: wait, needsLead: leader === true };
+  const signals = watchSignals();
+  const { stopped } = signals;
+  try {
+    const grant = await acquire(client, io, wanted, stopped);
+    if (grant !== null && !stopped.aborted)
+      return exit(await runUnderLock({ ...wanted, ...grant, client, io, words, signals }));
+    if (grant !== null) await release({ ...wanted, ...grant, client, io, hasStarted: false });
+    io.err(
+      `bellwether: ${stopped.reason} ended the wait for the lock ${name}; no job was started\n`,
+    );
+    exit(exitCodeAfter(stopped));
+  } finally {
+    signals.close();
+  }
+}
+
+/** Otherwise an option of the job could be taken for one of this command. */
+function requireSeparator(command: Command): void {
+  // Commander drops the `--` everywhere but here.
+  const { rawArgs } = command.parent as Command & { readonly rawArgs: readonly string[] };
+  const [, words] = command.processedArgs as [string, string[]];
+  if (rawArgs.indexOf('--') !== rawArgs.length - words.length - 1)
+    command.error("error: put -- between the lock's name and the job: lock NAME -- COMMAND");
 }
 
 export function addLockCommand(program: Command, act: Act): void {
@@ -69,8 +92,9 @@ export function addLockCommand(program: Command, act: Act): void {
     .option('--no-wait', 'exit with 9 at once if the lock is taken')
     .option(
       '--hold <duration>',
-      'keep the lock until this long after the start, even if the command ends sooner',
+      'keep the lock until this long after the start, however the command ends',
       durationWithin(0, lockHoldMsMax, 'up to 7d'),
     )
+    .hook('preAction', requireSeparator)
     .action(act(lock));
 }

@@ -1,5 +1,4 @@
 /** Runs a job under a granted lock: renews the lock, passes signals on, and releases it. */
-import { constants } from 'node:os';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
@@ -11,8 +10,9 @@ import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import type { Grant, LockWanted } from './acquire.ts';
 import { type GuardedJob, startGuardedJob } from './guarded-job.ts';
-import { type Instant, instantNow, msSince } from './instant.ts';
-import { lostHoldText, release } from './release.ts';
+import { instantNow, msSince } from './instant.ts';
+import { release } from './release.ts';
+import { exitCodeAfter, type SignalWatch } from './signals.ts';
 
 const retryMs: Ms = 100;
 /** The limit of one attempt. The agent refuses a `timeoutMs` above a minute. */
@@ -20,28 +20,20 @@ const renewalMs = { min: 1500, max: 10_000 } as const;
 const leaderPollMs: Ms = 500;
 /** After the lead has moved, a job gets this long to end, or its time to live if that is longer. */
 const windDownMsMin: Ms = 30_000;
-const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const;
 
 export interface Holding extends LockWanted, Grant {
   readonly client: Client;
   readonly io: Io;
   readonly words: readonly string[];
-  /** The lock is kept until this long after the job's start. */
-  readonly holdMs: Ms;
+  readonly signals: SignalWatch;
 }
 
-interface Lease {
-  /** When the last confirmed request was first sent. */
-  readonly confirmed: Instant;
-  /** Why the last renewal failed, or null if it succeeded. */
-  readonly failure: string | null;
-}
-
+/** Resolves with why the last renewal failed, or with null if it succeeded. */
 async function keepRenewing(
   { client, name, fence, ttlMs, sent: granted }: Holding,
   job: GuardedJob,
   signal: AbortSignal,
-): Promise<Lease> {
+): Promise<string | null> {
   const { renewMs } = timetableOf(ttlMs);
   const timeoutMs = Math.round(Math.min(Math.max(renewalMs.min, renewMs), renewalMs.max));
   let confirmed = granted;
@@ -49,7 +41,7 @@ async function keepRenewing(
   for (;;) {
     const usualMs = renewalPauseMs(ttlMs, msSince(confirmed), Date.now());
     await pause(failure === null ? usualMs : retryMs, signal);
-    if (signal.aborted) return { confirmed, failure };
+    if (signal.aborted) return failure;
     // Only the guard sees the job end, so a frozen one would keep the lock for ever.
     if (!(await job.isWatched())) {
       failure = 'its guard was stopped or killed';
@@ -62,62 +54,58 @@ async function keepRenewing(
       failure = null;
       job.renewed(sent);
     } catch (thrown) {
-      if (signal.aborted)
-        return { confirmed, failure: failure ?? 'the agent has not confirmed a renewal' };
+      if (signal.aborted) return failure ?? 'the agent has not confirmed a renewal';
       failure = errorText(explained(thrown));
       if (!(thrown instanceof ClientError && thrown.code === 'conflict')) continue;
       // Another job may run already.
       job.signal('SIGKILL');
-      return { confirmed, failure };
+      return failure;
     }
   }
 }
 
-/** An election without a winner ends no job. If it lasts, the renewals fail. */
-async function endWithLead(holding: Holding, job: GuardedJob, signal: AbortSignal): Promise<void> {
+/**
+ * Resolves with the reason if it has killed the job. An election without a winner ends no job. If
+ * it lasts, the renewals fail.
+ */
+async function endWithLead(
+  holding: Holding,
+  job: GuardedJob,
+  signal: AbortSignal,
+): Promise<string | null> {
   const { client, io, ttlMs } = holding;
   for (; !signal.aborted; await pause(leaderPollMs, signal)) {
     const answer = await client.getLeader({}, { timeoutMs: ttlMs, signal }).catch(() => null);
     if (!answer?.leader || answer.leader.peerId === holding.leader) continue;
     io.err(`bellwether: ${answer.leader.name} leads now, so the job is told to end\n`);
     job.signal('SIGTERM');
-    await pause(Math.max(windDownMsMin, ttlMs), signal);
+    const windDownMs = Math.max(windDownMsMin, ttlMs);
+    await pause(windDownMs, signal);
+    if (signal.aborted) break;
     job.signal('SIGKILL');
-    return;
+    return `it did not end within ${windDownMs / 1000} s after the lead had moved`;
   }
+  return null;
 }
 
 /** Resolves with the job's exit code. Throws `outcome unknown` if the job was cut short. */
 export async function runUnderLock(holding: Holding): Promise<number> {
-  const { io, name, fence, words, sent, ttlMs } = holding;
+  const { io, name, fence, words, sent, ttlMs, signals } = holding;
   const env = { ...io.env, BELLWETHER_LOCK: name, BELLWETHER_FENCE: String(fence) };
   const { termMs, killMs } = timetableOf(ttlMs);
   const job = await startGuardedJob(words, env, { sent, termMs, killMs });
-  const received: NodeJS.Signals[] = [];
-  function passOn(signal: NodeJS.Signals): void {
-    job.signal(received.includes(signal) ? 'SIGKILL' : signal);
-    received.push(signal);
-  }
-  for (const signal of passedSignals) process.on(signal, passOn);
+  signals.passTo(job.signal);
   const done = new AbortController();
   const renewing = keepRenewing(holding, job, done.signal);
-  if (holding.leader !== null) void endWithLead(holding, job, done.signal);
+  const following = holding.leader === null ? null : endWithLead(holding, job, done.signal);
   const report = await job.ended;
   done.abort();
-  for (const signal of passedSignals) process.off(signal, passOn);
-  const { confirmed, failure } = await renewing;
-  const isWhole = report !== null && !report.hasLapsed;
-  const holdLeftMs = (): Ms => holding.holdMs - msSince(sent);
-  await release({
-    ...holding,
-    holdLeftMs: isWhole && !report.error ? holdLeftMs : () => 0,
-    leaseLeftMs: () => ttlMs - msSince(confirmed),
-  });
-  if (!isWhole && holdLeftMs() > 0) io.err(lostHoldText(name, 'the job was cut short'));
+  const failure = (await following) ?? (await renewing);
+  const wasStopped = signals.stopped.aborted;
+  await release({ ...holding, hasStarted: report?.error === undefined });
   if (report?.error) io.err(`bellwether: ${clean(`${words[0]}: ${report.error}`)}\n`);
-  if (isWhole) return report.code;
-  const [signal] = received;
-  if (signal !== undefined) return 128 + constants.signals[signal];
+  if (report !== null && !report.hasLapsed) return report.code;
+  if (wasStopped) return exitCodeAfter(signals.stopped);
   const why = failure ?? 'it was killed, or this command or its guard was stopped';
   throw new ExitError('outcome unknown', `the job under the lock ${name} was cut short: ${why}`);
 }

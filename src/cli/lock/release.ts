@@ -1,4 +1,4 @@
-/** Gives a lock back after its job, and with `--hold` has the cluster keep it for a while. */
+/** Gives a lock back after its job. If that fails, the lock runs out, and its hold is kept too. */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
@@ -17,44 +17,32 @@ export interface Release {
   readonly io: Pick<Io, 'err'>;
   readonly name: string;
   readonly fence: number;
-  /** What is left of `--hold`; 0 or less once it is over. */
-  holdLeftMs(): Ms;
-  /** For how long the lock is certain to last without another renewal. */
-  leaseLeftMs(): Ms;
+  readonly holdMs: Ms;
+  /** A job that has never started leaves no hold. */
+  readonly hasStarted: boolean;
 }
 
-export const lostHoldText = (name: string, why: string): string =>
-  `bellwether: the hold on the lock ${name} is lost, so the job may run again: ${why}\n`;
-
 /** Never throws: the job has ended, and its exit code counts. */
-export async function release(order: Release): Promise<void> {
-  const { client, io, name, fence, holdLeftMs, leaseLeftMs } = order;
+export async function release({
+  client,
+  io,
+  name,
+  fence,
+  holdMs,
+  hasStarted,
+}: Release): Promise<void> {
   const endMs = performance.now() + attemptMs;
-  for (let attempt = 1; ; attempt++) {
-    const holdMs = Math.max(0, Math.round(holdLeftMs()));
+  for (;;) {
     try {
-      const how = { timeoutMs: attemptMs };
-      const { released } = await client.releaseLock({ name, fence, holdMs }, how);
-      if (!released && holdLeftMs() > 0)
-        io.err(lostHoldText(name, 'the lock had run out, or another had released it'));
+      await client.releaseLock({ name, fence, endHold: !hasStarted }, { timeoutMs: attemptMs });
       return;
     } catch (thrown) {
-      const why = clean(errorText(explained(thrown)));
-      const wantsHold = holdLeftMs() > 0;
-      // Without a hold, a lock that runs out is as good as released.
-      const isInTime = performance.now() < endMs || (wantsHold && leaseLeftMs() > 0);
-      if (!(passes(thrown) && isInTime)) {
-        io.err(
-          wantsHold
-            ? lostHoldText(name, why)
-            : `bellwether: the lock ${name} may stay for its time to live: ${why}\n`,
-        );
+      if (!passes(thrown) || performance.now() >= endMs) {
+        const span = holdMs > 0 ? 'its time to live or its hold' : 'its time to live';
+        const why = clean(errorText(explained(thrown)));
+        io.err(`bellwether: the lock ${name} may stay for ${span}: ${why}\n`);
         return;
       }
-      if (wantsHold && attempt === 1)
-        io.err(
-          `bellwether: the hold on the lock ${name} is not stored yet: ${why}; trying again\n`,
-        );
     }
     await wait(retryMs);
   }

@@ -1949,7 +1949,7 @@ export interface Operations {
     input: {
       name: string;
     };
-    answer: Lock;
+    answer: KnownLock;
   };
   /** Takes a free lock, for `ttlMs` from when this request was first sent */
   acquireLock: {
@@ -1958,17 +1958,19 @@ export interface Operations {
       timeoutMs?: number;
       body?: {
         ttlMs?: number;
+        /** Nobody else gets it for this long, even after its release or its time to live */
+        holdMs?: number;
       } | null;
     };
     answer: Lock;
   };
-  /** Gives the lock back once its job has ended; nobody gets it for `holdMs` */
+  /** Gives the lock back once its job has ended; its hold goes on, unless `endHold` */
   releaseLock: {
     input: {
       name: string;
       timeoutMs?: number;
       fence: number;
-      holdMs?: number;
+      endHold?: boolean;
     };
     answer: LockRelease;
   };
@@ -3906,6 +3908,8 @@ export interface JoinToken {
   usedBy: string | null;
   /** How many machines have */
   used?: number;
+  /** Their names; the peer id of one that is no member */
+  users?: string[];
 }
 export interface RoleChange {
   name: string;
@@ -4047,6 +4051,12 @@ export interface HistoryMetricList {
 }
 export interface LockList {
   locks: Lock[];
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface KnownLock extends Lock {
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */

@@ -56,13 +56,14 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       access: 'read',
       params,
       answers: {
-        200: { description: 'The lock', schema: 'Lock' },
+        200: { description: 'The lock', schema: 'KnownLock' },
         404: { description: 'Nobody holds it' },
       },
-      handle: async ({ params: { name } }) => {
+      handle: async ({ params: { name } }, { reply }) => {
+        const fresh = withFreshness(reply, agent.freshness(), {});
         const lock = await agent.locks().get(name);
         if (lock === null) throw new AgentError('not-found', `nobody holds the lock ${name}`);
-        return lock;
+        return { ...lock, ...fresh };
       },
     }),
     route({
@@ -74,7 +75,14 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       params,
       query,
       body: z
-        .strictObject({ ttlMs: orDuration(z.int().min(lockTtlMsMin).max(lockTtlMsMax)).optional() })
+        .strictObject({
+          ttlMs: orDuration(z.int().min(lockTtlMsMin).max(lockTtlMsMax)).optional(),
+          holdMs: orDuration(z.int().min(0).max(lockHoldMsMax))
+            .optional()
+            .describe(
+              'Nobody else gets it for this long, even after its release or its time to live',
+            ),
+        })
         .nullish(),
       headers: { 'Idempotency-Key': 'Requests with one key are one holder, so never share a key' },
       answers: {
@@ -82,8 +90,10 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
         409: { description: 'With `fence`: another holds it. Without: a member runs 0.6 or older' },
       },
       handle: (asked, { request }) => {
-        const ttlMs = asked.body?.ttlMs ?? lockTtlMsDefault;
-        return agent.locks().acquire(requestOf(asked, request), ttlMs, idempotencyKeyOf(request));
+        const { ttlMs = lockTtlMsDefault, holdMs = 0 } = asked.body ?? {};
+        return agent
+          .locks()
+          .acquire(requestOf(asked, request), { ttlMs, holdMs }, idempotencyKeyOf(request));
       },
     }),
     route({
@@ -107,15 +117,15 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       operationId: 'releaseLock',
       method: 'DELETE',
       url: '/v1/locks/{name}',
-      summary: 'Gives the lock back once its job has ended; nobody gets it for `holdMs`',
+      summary: 'Gives the lock back once its job has ended; its hold goes on, unless `endHold`',
       access: 'write',
       params,
-      query: query.extend({ fence, holdMs: orDuration(wholeNumber(0, lockHoldMsMax)).default(0) }),
+      query: query.extend({ fence, endHold: z.stringbool().default(false) }),
       headers: repeatable,
       answers: { 200: { description: 'The fence no longer has the lock', schema: 'LockRelease' } },
       handle: async (asked, { request }) => {
-        const { fence, holdMs } = asked.query;
-        return { released: await agent.locks().release(requestOf(asked, request), fence, holdMs) };
+        const { fence, endHold } = asked.query;
+        return { released: await agent.locks().release(requestOf(asked, request), fence, endHold) };
       },
     }),
   ];

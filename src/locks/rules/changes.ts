@@ -3,8 +3,8 @@
  * from, so a plan from a stale row is refused by the log, and never harms a holder.
  */
 import type { LogIndex, Ms } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import { type LockValue, lockRows } from '../../wire/lock.ts';
+import type { Command, SimpleCommand } from '../../wire/command.ts';
+import { type LockValue, lockRows, lockSlotRows, locksMax } from '../../wire/lock.ts';
 import type { Row } from '../../wire/row.ts';
 
 export type LockRow = Row<LockValue>;
@@ -16,29 +16,50 @@ export const fenceOf = ({ value, version }: LockRow): number =>
   value.epoch * epochWeight + (value.grantIndex ?? version);
 
 export interface LockChange {
-  readonly command: SimpleCommand;
+  readonly command: Command;
   /** The row once the command is applied at this index. */
   rowAt(index: LogIndex): LockRow;
 }
 
-const changeTo = (id: string, value: LockValue, expectedVersion: LogIndex): LockChange => ({
-  command: lockRows.put(id, value, expectedVersion),
+const changeTo = (id: string, value: LockValue, command: Command): LockChange => ({
+  command,
   rowAt: (version) => ({ id, value, version }),
 });
 
-const rewritten = ({ id, value, version }: LockRow, more: Partial<LockValue> = {}): LockChange =>
-  changeTo(id, { ...value, grantIndex: value.grantIndex ?? version, ...more }, version);
+function rewritten({ id, value, version }: LockRow, more: Partial<LockValue> = {}): LockChange {
+  const next: LockValue = { ...value, grantIndex: value.grantIndex ?? version, ...more };
+  return changeTo(id, next, lockRows.put(id, next, version));
+}
+
+const together = (...commands: SimpleCommand[]): Command => ({ type: 'batch', commands });
 
 /** The job of an earlier epoch may have a rival there, so its lock is not renewed. */
 const isRunning = ({ value }: LockRow, epoch: number): boolean =>
   value.epoch === epoch && value.heldUntilMs === null;
 
-export type LockWish = Pick<LockValue, 'holder' | 'node' | 'sinceMs' | 'ttlMs' | 'epoch'>;
+/** The slots that a new lock may take. A row without a slot counts against the limit too. */
+export function freeSlots(rows: readonly LockRow[]): number[] {
+  const taken = new Set(rows.map(({ value }) => value.slot));
+  const free = Array.from({ length: locksMax }, (_, slot) => slot).filter((one) => !taken.has(one));
+  return free.slice(0, Math.max(0, locksMax - rows.length));
+}
 
-/** null if another has the lock. A repeat of the granted request renews it. */
-export function planGrant(name: string, row: LockRow | null, wish: LockWish): LockChange | null {
-  if (row === null) return changeTo(name, { ...wish, grantIndex: null, heldUntilMs: null }, 0);
-  return row.value.holder === wish.holder && isRunning(row, wish.epoch) ? rewritten(row) : null;
+export type LockWish = Omit<LockValue, 'grantIndex' | 'heldUntilMs' | 'slot'>;
+
+/** The log refuses it if the name or the slot is taken. */
+export function planGrant(name: string, wish: LockWish, slot: number): LockChange {
+  const value: LockValue = { ...wish, slot, grantIndex: null, heldUntilMs: null };
+  const command = together(lockRows.put(name, value, 0), lockSlotRows.put(String(slot), {}, 0));
+  return changeTo(name, value, command);
+}
+
+/** A repeat of the granted request renews the lock, and begins its hold anew. null for another. */
+export function planRepeat(
+  row: LockRow,
+  { holder, epoch, holdEndMs }: LockWish,
+): LockChange | null {
+  if (row.value.holder !== holder || !isRunning(row, epoch)) return null;
+  return rewritten(row, holdEndMs === undefined ? {} : { holdEndMs });
 }
 
 /** null if the lock is lost. */
@@ -46,13 +67,17 @@ export function planRenewal(row: LockRow | null, fence: number, epoch: number): 
   return row !== null && fenceOf(row) === fence && isRunning(row, epoch) ? rewritten(row) : null;
 }
 
-/** null if the lock is lost. With `heldUntilMs`, nobody gets it before that wall time. */
-export function planRelease(
-  row: LockRow | null,
-  fence: number,
-  heldUntilMs: Ms | null,
-): SimpleCommand | null {
+/** The job is gone. The lock stays if its hold lasts beyond `wallMs`, and is removed otherwise. */
+export function planEnd(row: LockRow, wallMs: Ms): Command {
+  const { holdEndMs, slot } = row.value;
+  if (holdEndMs !== undefined && holdEndMs > wallMs)
+    return rewritten(row, { heldUntilMs: holdEndMs }).command;
+  const removal = lockRows.remove(row.id, row.version);
+  return slot === undefined ? removal : together(removal, lockSlotRows.remove(String(slot)));
+}
+
+/** null if the lock is lost. */
+export function planRelease(row: LockRow | null, fence: number, wallMs: Ms): Command | null {
   if (row === null || fenceOf(row) !== fence) return null;
-  if (heldUntilMs !== null) return rewritten(row, { heldUntilMs }).command;
-  return lockRows.remove(row.id, row.version);
+  return planEnd(row, wallMs);
 }

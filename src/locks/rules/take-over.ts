@@ -3,9 +3,9 @@
  * clock, and each leader starts from nothing, so an election never shortens a lock's life.
  */
 import type { LogIndex, Ms } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import { lockRows, lockTtlMsMax } from '../../wire/lock.ts';
-import type { LockRow } from './changes.ts';
+import type { Command } from '../../wire/command.ts';
+import { lockTtlMsMax } from '../../wire/lock.ts';
+import { type LockRow, planEnd } from './changes.ts';
 import { takeOverAfterMs } from './timetable.ts';
 
 export interface Clocks {
@@ -16,8 +16,8 @@ export interface Clocks {
 }
 
 export interface TakeOverWatch {
-  /** The removals of the locks that have run out. Each loses against a renewal in flight. */
-  due(rows: readonly LockRow[], clocks: Clocks): SimpleCommand[];
+  /** The ends of the locks that have run out. Each loses against a renewal in flight. */
+  due(rows: readonly LockRow[], clocks: Clocks): Command[];
   /** Whether this leader has led for so long that no job of an earlier epoch can still run. */
   hasOutlastedEpochs(monoMs: Ms): boolean;
 }
@@ -33,7 +33,8 @@ export function createTakeOverWatch(beganMs: Ms): TakeOverWatch {
     due(rows, { monoMs, reachedWallMs }) {
       const before = sightings;
       sightings = new Map();
-      return rows.flatMap(({ id, value, version }) => {
+      return rows.flatMap((row) => {
+        const { id, value, version } = row;
         const last = before.get(id);
         const sinceMs = last?.version === version ? last.sinceMs : monoMs;
         sightings.set(id, { version, sinceMs });
@@ -41,7 +42,7 @@ export function createTakeOverWatch(beganMs: Ms): TakeOverWatch {
           value.heldUntilMs === null
             ? monoMs - sinceMs >= takeOverAfterMs(value.ttlMs)
             : reachedWallMs >= value.heldUntilMs;
-        return isOver ? [lockRows.remove(id, version)] : [];
+        return isOver ? [planEnd(row, reachedWallMs)] : [];
       });
     },
     hasOutlastedEpochs: (monoMs) => monoMs - beganMs >= takeOverAfterMs(lockTtlMsMax),

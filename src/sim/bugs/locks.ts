@@ -10,9 +10,7 @@ export const lockBugs: readonly PlantedBug[] = [
     name: 'grant-without-version',
     what: 'a lock is granted because a stale catalog lacks its row',
     directed: overlap,
-    edits: [
-      { file: changes, find: 'heldUntilMs: null }, 0)', replace: 'heldUntilMs: null }, null)' },
-    ],
+    edits: [{ file: changes, find: 'put(name, value, 0)', replace: 'put(name, value)' }],
   },
   {
     name: 'release-without-fence',
@@ -24,7 +22,15 @@ export const lockBugs: readonly PlantedBug[] = [
     name: 'take-over-without-version',
     what: 'a late take-over removes a lock that was renewed or granted anew',
     directed: overlap,
-    edits: [{ file: takeOver, find: 'remove(id, version)', replace: 'remove(id)' }],
+    edits: [
+      { file: takeOver, find: 'planEnd(row,', replace: 'planEnd({ ...row, version: null },' },
+    ],
+  },
+  {
+    name: 'take-over-forgets-hold',
+    what: "a dead holder's lock is free after its time to live, although its hold lasts",
+    directed: 'a hold outlasts a dead holder and a release',
+    edits: [{ file: takeOver, find: '(row, reachedWallMs)', replace: '(row, Infinity)' }],
   },
   {
     name: 'renewal-is-not-seen',

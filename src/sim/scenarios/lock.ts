@@ -70,6 +70,17 @@ function withWorstClocks(world: World, users: LockUsers): boolean {
   return true;
 }
 
+/** The first holder neither renews nor releases in time. The others release at once. */
+function withHolds(world: World, users: LockUsers): boolean {
+  const holdMs: Ms = 3 * ttlMs;
+  users.add({ ...prompt, holdMs, jobMs: forEver, tardiness: () => 100 });
+  runFor(world, 1000);
+  users.add({ ...prompt, holdMs, jobMs: () => 100 });
+  if (!runUntil(world, 2 * holdMs + 5000, () => users.tally.started === 3))
+    broken(world, 'no-take-over', 'a lock stays after its hold');
+  return true;
+}
+
 export const lockScenarios: readonly Scenario[] = [
   { name: 'jobs under one lock never overlap', play: staged(underFaults) },
   { name: 'an election interrupts no locked job', play: staged(throughElections) },
@@ -77,4 +88,5 @@ export const lockScenarios: readonly Scenario[] = [
     name: "a dead holder's lock is taken over after its job is gone",
     play: staged(withWorstClocks),
   },
+  { name: 'a hold outlasts a dead holder and a release', play: staged(withHolds) },
 ];

@@ -10,6 +10,7 @@ export const Lock = z.object({
   ttlMs: int,
   heldUntil: time.nullable().describe('Set if its job has ended, and it is only kept until then'),
 });
+export const KnownLock = Lock.extend(freshness);
 export const LockList = z.object({ locks: z.array(Lock), ...freshness });
 export const LockRelease = z.object({
   released: flag.describe('False if the fence no longer had the lock'),

@@ -1,56 +1,42 @@
-/** How long the release of a lock is tried, and what it says about a hold. */
+/** How long the release of a lock is tried, and what it says. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
 import { release } from '../../../../src/cli/lock/release.ts';
 import { ClientError } from '../../../../src/client/index.ts';
 
-/** Each attempt takes 4 s and gets the next answer; the last one repeats. The lease has 15 s. */
-async function released(holdMs: number, ...answers: (ErrorCode | boolean)[]) {
+/** Each attempt takes 4 s and gets the next answer; the last one repeats. */
+async function released(hasStarted: boolean, ...answers: (ErrorCode | boolean)[]) {
   let nowMs = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
-  const holds: unknown[] = [];
+  const endHolds: unknown[] = [];
   const said: string[] = [];
   await release({
     name: 'cron',
     fence: 7,
+    holdMs: 60_000,
+    hasStarted,
     io: { err: (text) => void said.push(text) },
-    holdLeftMs: () => holdMs - nowMs,
-    leaseLeftMs: () => 15_000 - nowMs,
     client: {
       releaseLock: async (asked) => {
-        const answer = answers[holds.length] ?? answers.at(-1) ?? true;
-        holds.push(asked.holdMs);
+        const answer = answers[endHolds.length] ?? answers.at(-1) ?? true;
+        endHolds.push(asked.endHold);
         nowMs += 4000;
         if (typeof answer === 'boolean') return { released: answer };
         throw new ClientError(answer, 'no', { reason: 'refused' });
       },
     },
   });
-  return { holds, said };
+  return { endHolds, said };
 }
 
-const retried = expect.stringContaining('is not stored yet: no; trying again');
-const lost = expect.stringContaining('the hold on the lock cron is lost');
-const stays = expect.stringContaining('may stay for its time to live');
-
-test('a hold is tried while the lease lasts, each time with what is left of it', async () => {
-  expect(await released(60_000, 'no-quorum', 'timeout', 'outcome-unknown', true)).toEqual({
-    holds: [60_000, 56_000, 52_000, 48_000],
-    said: [retried],
-  });
+test('only a job that has never started ends its hold', async () => {
+  expect(await released(true, 'timeout', true)).toEqual({ endHolds: [false, false], said: [] });
+  expect(await released(false, true)).toEqual({ endHolds: [true], said: [] });
 });
 
-test.each([
-  ['the lease is over', 'no-quorum', 4, [retried, lost]],
-  ['the token is refused', 'unauthorized', 1, [lost]],
-  ['the lock is gone', false, 1, [lost]],
-] as const)('a lost hold is reported if %s', async (_, answer, length, said) => {
-  expect(await released(60_000, answer)).toMatchObject({ holds: { length }, said });
-});
-
-test('without a hold, or once it is over, the release is given up after 5 s', async () => {
-  expect(await released(0, 'no-quorum')).toEqual({ holds: [0, 0], said: [stays] });
-  expect(await released(3000, 'no-quorum')).toEqual({ holds: [3000, 0], said: [stays] });
-  expect(await released(0, false)).toEqual({ holds: [0], said: [] });
+test('the release is given up after 5 s, and at once if it is refused', async () => {
+  const said = [expect.stringContaining('may stay for its time to live or its hold')];
+  expect(await released(true, 'no-quorum')).toEqual({ endHolds: [false, false], said });
+  expect(await released(true, 'unauthorized')).toEqual({ endHolds: [false], said });
 });

@@ -4,30 +4,33 @@ import { present } from '../../../../src/base/assert.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import {
   fenceOf,
+  freeSlots,
+  type LockWish,
   planGrant,
   planRelease,
   planRenewal,
+  planRepeat,
 } from '../../../../src/locks/rules/changes.ts';
 import { createTakeOverWatch } from '../../../../src/locks/rules/take-over.ts';
-import { lockRows } from '../../../../src/wire/lock.ts';
+import { lockRows, locksMax } from '../../../../src/wire/lock.ts';
 import { createBench } from '../../catalog/log-writer.ts';
 
 const wish = { holder: 'a', node: 'm1', sinceMs: 0, ttlMs: 5000, epoch: 2 };
 
-function granted() {
+function granted(wanted: LockWish = wish) {
   const bench = createBench();
   const row = () => lockRows.read(queries['index.get'](bench.db, lockRows.at('job')));
-  const { index } = bench.run(present(planGrant('job', null, wish), 'a grant').command);
+  const { index } = bench.run(planGrant('job', wanted, 7).command);
   return { run: bench.run, row, held: () => present(row(), 'the row'), fence: 2e12 + index };
 }
 
 test('renewals and repeats of the request keep the fence, and another holder gets nothing', () => {
   const { run, held, fence } = granted();
   run(present(planRenewal(held(), fence, 2), 'a renewal').command);
-  run(present(planGrant('job', held(), wish), 'a repeat').command);
+  run(present(planRepeat(held(), wish), 'a repeat').command);
   expect(fenceOf(held())).toBe(fence);
-  expect(planGrant('job', held(), { ...wish, holder: 'b' })).toBeNull();
-  expect([planRenewal(held(), fence + 1, 2), planRelease(held(), fence + 1, null)]).toEqual([
+  expect(planRepeat(held(), { ...wish, holder: 'b' })).toBeNull();
+  expect([planRenewal(held(), fence + 1, 2), planRelease(held(), fence + 1, 0)]).toEqual([
     null,
     null,
   ]);
@@ -51,12 +54,34 @@ test('a take-over loses against a renewal in flight', () => {
 });
 
 test('a lock that is kept after its job ends by the wall time, and is not renewed', () => {
-  const { run, held, fence } = granted();
-  run(present(planRelease(held(), fence, 9e6), 'a release'));
-  expect([planRenewal(held(), fence, 2), planGrant('job', held(), wish)]).toEqual([null, null]);
+  const { run, held, fence } = granted({ ...wish, holdEndMs: 9e6 });
+  run(present(planRelease(held(), fence, 0), 'a release'));
+  expect([planRenewal(held(), fence, 2), planRepeat(held(), wish)]).toEqual([null, null]);
   const watch = createTakeOverWatch(0);
   const counts = [0, 8e6, 9e6].map(
     (ms) => watch.due([held()], { monoMs: ms, reachedWallMs: ms }).length,
   );
   expect(counts).toEqual([0, 0, 1]);
+});
+
+test.each([
+  ['hold', 9000, 9000],
+  ['time to live', 2000, 5500],
+])("a dead holder's lock stays for its %s, if that is the longer", (_, holdEndMs, freeMs) => {
+  const { run, row, held } = granted({ ...wish, holdEndMs });
+  const watch = createTakeOverWatch(0);
+  for (let ms = 0; ms <= freeMs; ms += 500) {
+    for (const end of watch.due([held()], { monoMs: ms, reachedWallMs: ms })) run(end);
+    expect(row() === null, `at ${ms} ms`).toBe(ms === freeMs);
+  }
+});
+
+test('the log gives a slot to one lock at a time, so stale plans cannot pass the limit', () => {
+  const { run, held, fence } = granted();
+  const { command } = planGrant('other', wish, 7);
+  expect(run(command)).toMatchObject({ ok: false, code: 'conflict' });
+  expect(freeSlots([held()])).toHaveLength(locksMax - 1);
+  expect(freeSlots([held()])).not.toContain(7);
+  run(present(planRelease(held(), fence, 0), 'a release'));
+  expect(run(command)).toMatchObject({ ok: true });
 });
