@@ -12,7 +12,7 @@ import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { type Instant, instantNow, msSince } from './instant.ts';
 
-const pollMs: Ms = 150;
+const pollMs: Ms = 100;
 const askMsMax: Ms = 10_000;
 
 export interface LockWanted {
@@ -68,7 +68,7 @@ export async function acquire(client: Client, io: Io, wanted: LockWanted): Promi
       const kind = thrown instanceof ClientError ? thrown.code : 'lead';
       if (!told.has(kind)) io.err(`bellwether: ${clean(errorText(explained(thrown)))}; waiting\n`);
       told.add(kind);
-      do await wait(isBusy ? pollMs : 2 * pollMs);
+      do await wait(isBusy ? pollMs : 3 * pollMs);
       while (isBusy && (await isTaken(client, name)));
     }
   }
