@@ -109,7 +109,8 @@ export function startLocks(deps: LockDeps): Locks {
       return row && shownLock(row);
     },
     acquire: async (request, ttlMs, key) => {
-      await deps.features.require('locks');
+      // A waiting command must outlast the start of a cluster, or of its own node.
+      await deps.features.require('locks', 'unavailable');
       // The rows are readable, and the key must stay the caller's own.
       const holder = hash('sha256', key ?? randomBytes(16)).slice(0, 32);
       const { name } = node.certificate();

@@ -7,6 +7,9 @@ export interface Features {
    * answer is committed in the log. It is final, and later calls answer from memory.
    */
   has(feature: Feature): Promise<boolean>;
-  /** Like `has`, but throws `conflict` with the obstacle, or the error that the log gave. */
-  require(feature: Feature): Promise<void>;
+  /**
+   * Like `has`, but throws `conflict` with the obstacle, or the error that the log gave. It throws
+   * `ifUnknown` if no member is known to be older, but some have not been heard yet.
+   */
+  require(feature: Feature, ifUnknown?: 'conflict' | 'unavailable'): Promise<void>;
 }

@@ -40,7 +40,10 @@ async function keepContending(node: ChaosNode, token: string): Promise<void> {
     const flags = ['job', '--ttl', '5s', '--url', node.url, '--token', token];
     const contender = contend(cluster.program, flags, file, prng.pick([0.3, 2, 6, 12]));
     contenders.add(contender);
-    count(answers, `exit ${(await contender.ended).exit}`);
+    const { exit, err } = await contender.ended;
+    count(answers, `exit ${exit}`);
+    // A job ends, is cut short, or its command is killed. No fault may end the wait for a lock.
+    if (![0, 7, null].includes(exit)) findings.push(`a contender has exited with ${exit}: ${err}`);
     contenders.delete(contender);
     await wait(500);
   }

@@ -161,10 +161,12 @@ export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
     start: loop.start,
     stop: loop.stop,
     has: (feature) => hasReached(releaseOfFeature(feature)),
-    require: async (feature) => {
+    require: async (feature, ifUnknown = 'conflict') => {
       const mayPropose = directory.certificateOf(self)?.votes === true;
       const obstacle = await reach(releaseOfFeature(feature), mayPropose);
-      if (obstacle !== null) throw featureRefusal(feature, obstacle);
+      if (obstacle === null) return;
+      const refusal = featureRefusal(feature, obstacle);
+      throw obstacle === unknownMember() ? new AgentError(ifUnknown, refusal.message) : refusal;
     },
   };
 }

@@ -110,6 +110,13 @@ test.each<[string, Members, Partial<typeof settings>, number, string | null]>([
   expect(refusal).toEqual(obstacle === null ? undefined : expect.objectContaining(expected));
 });
 
+test.each([
+  [{ b: null }, 'unavailable'],
+  [{ b: null, c: '0.6.0' }, 'conflict'],
+])('with the members %j, a caller that can wait gets %s', async (members, code) => {
+  await expect(setUp(members).gate.require('locks', 'unavailable')).rejects.toMatchObject({ code });
+});
+
 test('concurrent callers raise the state version once, and the answer is final', async () => {
   const { cluster, gate } = setUp({ b: '0.5.0' });
   const answers = await Promise.all([gate.has('edit-entries'), gate.has('edit-entries')]);
