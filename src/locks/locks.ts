@@ -136,7 +136,8 @@ export function startLocks(deps: LockDeps): Locks {
     { ttlMs, holdMs }: LockTerms,
     key: string | null,
   ): Promise<Lock> {
-    await deps.features.require('locks');
+    // A waiting command must outlast the start of a cluster, or of its own node.
+    await deps.features.require('locks', 'unavailable');
     const wish: LockWish = {
       // The rows are readable, and the key must stay the caller's own.
       holder: hash('sha256', key ?? randomBytes(16)).slice(0, 32),

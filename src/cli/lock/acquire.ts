@@ -13,7 +13,7 @@ import { isStale } from '../staleness.ts';
 import { clean } from '../table.ts';
 import { type Instant, instantNow, msSince } from './instant.ts';
 
-const pollMs: Ms = 150;
+const pollMs: Ms = 100;
 const askMsMax: Ms = 10_000;
 /** After a signal, a request in flight gets this long, so that its grant can be given back. */
 const lastAnswerMs: Ms = 2000;
@@ -92,7 +92,7 @@ export async function acquire(
       const kind = thrown instanceof ClientError ? thrown.code : 'lead';
       if (!told.has(kind)) io.err(`bellwether: ${clean(errorText(explained(thrown)))}; waiting\n`);
       told.add(kind);
-      do await pause(isBusy ? pollMs : 2 * pollMs, stopped);
+      do await pause(isBusy ? pollMs : 3 * pollMs, stopped);
       while (isBusy && !stopped.aborted && (await isTaken(client, name, stopped)));
     }
   }
