@@ -51,7 +51,7 @@ test('--hold keeps the lock after a short job, and --no-wait gives up', async ()
   const { json } = await send(at('master-1'), 'GET /v1/locks/cron');
   expect(json).toMatchObject({ staleMs: expect.any(Number) });
   await send(at('master-1'), `DELETE /v1/locks/cron?fence=${json.fence}&endHold=true`);
-  expect(await send(at('master-1'), 'GET /v1/locks/cron')).toMatchObject({ status: 404 });
+  await poll(() => send(at('master-1'), 'GET /v1/locks/cron')).toMatchObject({ status: 404 });
 });
 
 test.each([
@@ -80,12 +80,14 @@ test('a frozen guard keeps a lock only for its hold, whether its job has ended o
   const orderly = `trap 'echo told; exit' TERM; ${freeze}; sleep 600 & wait`;
   const frozen = (name: string, job: string) =>
     lock('master-2', name, '--ttl', '5s', '--hold', '1h', '--', 'sh', '-c', job);
-  expect(await Promise.all([frozen('ended', freeze), frozen('running', orderly)])).toMatchObject([
+  const ends = await Promise.all([frozen('ended', freeze), frozen('running', orderly)]);
+  for (const { err } of ends) expect(err).not.toContain('may stay');
+  expect(ends).toMatchObject([
     { exit: 7, err: expect.stringContaining('its guard was stopped') },
     { exit: 7, out: 'told\n', err: expect.stringContaining('cut short') },
   ]);
   for (const name of ['ended', 'running'])
-    expect(await send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({
+    await poll(() => send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({
       json: { heldUntil: expect.any(String) },
     });
 });
