@@ -1,33 +1,22 @@
 /** `bellwether lock` on real agents, judged by the jobs' own timestamps. */
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Lock } from '../../src/client/index.ts';
+import { locksMax } from '../../src/wire/lock.ts';
 import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
-import { contend, overlapsIn, runsIn } from './locked-jobs.ts';
+import { jobsUnder } from './jobs-under.ts';
+import { overlapsIn, runsIn } from './locked-jobs.ts';
+import { send } from './requests.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
 const poll = <T>(ask: () => T) => expect.poll(ask, { timeout: 60_000, interval: 50 });
 let cluster: Cluster;
 
 const on = (name: string) => ['--url', cluster.node(name).url, '--data', cluster.node(name).data];
+const at = (name: string) => ({ url: cluster.node(name).url, token: cluster.token(name) });
 const lock = (name: string, ...words: string[]) =>
   runCommand(cluster.program, ['lock', ...on(name), ...words], { input: 'from stdin' });
-
-function jobsOf(lockName: string) {
-  const file = join(cluster.dir, `${lockName}.txt`);
-  function start(node: string, ...flags: string[]) {
-    const contender = contend(cluster.program, [lockName, ...on(node), ...flags], file, 600);
-    onTestFinished(() => void contender.child.kill('SIGKILL'));
-    return contender;
-  }
-  const runs = () => runsIn(file);
-  onTestFinished(() => {
-    // The guard of a job that still runs leads its group.
-    const last = runs().at(-1);
-    if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
-  });
-  return { start, runs };
-}
 
 beforeAll(async () => {
   cluster = await createCluster({ names });
@@ -59,6 +48,10 @@ test('--hold keeps the lock after a short job, and --no-wait gives up', async ()
   expect(await lock('worker-1', ...cron)).toMatchObject({ exit: 9, out: '' });
   const status = await runCommand(cluster.program, ['status', ...on('worker-1')]);
   expect(status.out).toMatch(/^lock +cron: through master-1, ended, and is kept until/m);
+  const { json } = await send(at('master-1'), 'GET /v1/locks/cron');
+  expect(json).toMatchObject({ staleMs: expect.any(Number) });
+  await send(at('master-1'), `DELETE /v1/locks/cron?fence=${json.fence}&endHold=true`);
+  await poll(() => send(at('master-1'), 'GET /v1/locks/cron')).toMatchObject({ status: 404 });
 });
 
 test.each([
@@ -69,7 +62,7 @@ test.each([
 ] as const)(
   'after the %s gets %s, the next job starts only when the first is gone',
   async (who, signal) => {
-    const jobs = jobsOf(`${who}-${signal}`);
+    const jobs = jobsUnder(cluster, `${who}-${signal}`);
     const first = jobs.start('master-2', '--ttl', '5s');
     await poll(() => jobs.runs().length).toBe(1);
     jobs.start('worker-1');
@@ -82,8 +75,25 @@ test.each([
   },
 );
 
+test('a frozen guard keeps a lock only for its hold, whether its job has ended or runs on', async () => {
+  const freeze = 'kill -STOP $PPID';
+  const orderly = `trap 'echo told; exit' TERM; ${freeze}; sleep 600 & wait`;
+  const frozen = (name: string, job: string) =>
+    lock('master-2', name, '--ttl', '5s', '--hold', '1h', '--', 'sh', '-c', job);
+  const ends = await Promise.all([frozen('ended', freeze), frozen('running', orderly)]);
+  for (const { err } of ends) expect(err).not.toContain('may stay');
+  expect(ends).toMatchObject([
+    { exit: 7, err: expect.stringContaining('its guard was stopped') },
+    { exit: 7, out: 'told\n', err: expect.stringContaining('cut short') },
+  ]);
+  for (const name of ['ended', 'running'])
+    await poll(() => send(at('master-2'), `GET /v1/locks/${name}`)).toMatchObject({
+      json: { heldUntil: expect.any(String) },
+    });
+});
+
 test('a failover interrupts no job, and a frozen agent ends it', async () => {
-  const jobs = jobsOf('failover');
+  const jobs = jobsUnder(cluster, 'failover');
   const leader = await cluster.leader();
   const [own = '', other = ''] = names.filter((name) => name !== leader);
   const first = jobs.start(own, '--ttl', '10s');
@@ -117,4 +127,37 @@ test('with --leader the job runs beside the leader, and ends in good order when 
   const second = lock(heir, ...flags, 'cat', file);
   await runCommand(cluster.program, ['switchover', '--to', heir, ...on(leader)]);
   expect([await first, await second]).toMatchObject([{ exit: 3 }, { exit: 0, out: 'tidied\n' }]);
+});
+
+test('the lock after the last of 256 is refused, until one is released', async () => {
+  const ask = (request: string, body?: object) => send(at('master-1'), request, { body });
+  const take = (name: string) => ask(`POST /v1/locks/${name}`, { ttlMs: '5m' });
+  const held = async () => (await ask('GET /v1/locks')).json.locks as Lock[];
+  // The locks of earlier tests would run out in between.
+  for (const { name, fence } of await held())
+    await ask(`DELETE /v1/locks/${name}?fence=${fence}&endHold=true`);
+  async function takeThrough(node: string, name: string) {
+    for (;;) {
+      const answer = await send(at(node), `POST /v1/locks/${name}`, { body: { ttlMs: '5m' } });
+      if (!String(answer.json.detail).includes('try again')) return answer;
+    }
+  }
+  // Each line of takes goes on until the limit refuses it.
+  const lines = Array.from({ length: 60 }, async (_, line) => {
+    for (let count = 0; ; count++) {
+      const answer = await takeThrough(names[line % 3] ?? '', `n${line}-${count}`);
+      if (!answer.ok) return { count, detail: answer.json.detail };
+    }
+  });
+  const ends = await Promise.all(lines);
+  for (const { detail } of ends) expect(detail).toContain('256 locks are held');
+  expect(ends.reduce((sum, { count }) => sum + count, 0)).toBe(locksMax);
+  expect(await lock('master-1', 'more', '--no-wait', '--', 'true')).toMatchObject({
+    exit: 9,
+    err: expect.stringContaining('256 locks are held'),
+  });
+  const [{ name, fence }] = (await held()) as [Lock];
+  expect(await ask(`POST /v1/locks/${name}/renew`, { fence })).toMatchObject({ status: 200 });
+  await ask(`DELETE /v1/locks/${name}?fence=${fence}`);
+  expect(await take('more')).toMatchObject({ status: 200 });
 });

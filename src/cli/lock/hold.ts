@@ -1,32 +1,31 @@
 /** Runs a job under a granted lock: renews the lock, passes signals on, and releases it. */
-import { constants } from 'node:os';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
-import { timetableOf } from '../../locks/rules/timetable.ts';
+import { renewalPauseMs, timetableOf } from '../../locks/rules/timetable.ts';
 import { pause } from '../../system/deadline.ts';
 import { explained } from '../client/failure.ts';
-import { passes } from '../client/poll.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import type { Grant, LockWanted } from './acquire.ts';
 import { type GuardedJob, startGuardedJob } from './guarded-job.ts';
 import { instantNow, msSince } from './instant.ts';
+import { release } from './release.ts';
+import { exitCodeAfter, type SignalWatch } from './signals.ts';
 
 const retryMs: Ms = 100;
+/** The limit of one attempt. The agent refuses a `timeoutMs` above a minute. */
+const renewalMs = { min: 1500, max: 10_000 } as const;
 const leaderPollMs: Ms = 500;
 /** After the lead has moved, a job gets this long to end, or its time to live if that is longer. */
 const windDownMsMin: Ms = 30_000;
-const releaseMsMax: Ms = 5000;
-const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const;
 
 export interface Holding extends LockWanted, Grant {
   readonly client: Client;
   readonly io: Io;
   readonly words: readonly string[];
-  /** The lock is kept until this long after the job's start. */
-  readonly holdMs: Ms;
+  readonly signals: SignalWatch;
 }
 
 /** Resolves with why the last renewal failed, or with null if it succeeded. */
@@ -36,12 +35,18 @@ async function keepRenewing(
   signal: AbortSignal,
 ): Promise<string | null> {
   const { renewMs } = timetableOf(ttlMs);
-  const timeoutMs = Math.round(Math.max(1500, renewMs));
+  const timeoutMs = Math.round(Math.min(Math.max(renewalMs.min, renewMs), renewalMs.max));
   let confirmed = granted;
   let failure: string | null = null;
   for (;;) {
-    await pause(failure === null ? Math.max(0, renewMs - msSince(confirmed)) : retryMs, signal);
+    const usualMs = renewalPauseMs(ttlMs, msSince(confirmed), Date.now());
+    await pause(failure === null ? usualMs : retryMs, signal);
     if (signal.aborted) return failure;
+    // Only the guard sees the job end, so a frozen one would keep the lock for ever.
+    if (!(await job.isWatched())) {
+      failure = 'its guard was stopped or killed';
+      continue;
+    }
     const sent = instantNow();
     try {
       await client.renewLock({ name, timeoutMs, body: { fence } }, { timeoutMs, signal });
@@ -59,60 +64,48 @@ async function keepRenewing(
   }
 }
 
-/** An election without a winner ends no job. If it lasts, the renewals fail. */
-async function endWithLead(holding: Holding, job: GuardedJob, signal: AbortSignal): Promise<void> {
+/**
+ * Resolves with the reason if it has killed the job. An election without a winner ends no job. If
+ * it lasts, the renewals fail.
+ */
+async function endWithLead(
+  holding: Holding,
+  job: GuardedJob,
+  signal: AbortSignal,
+): Promise<string | null> {
   const { client, io, ttlMs } = holding;
   for (; !signal.aborted; await pause(leaderPollMs, signal)) {
     const answer = await client.getLeader({}, { timeoutMs: ttlMs, signal }).catch(() => null);
     if (!answer?.leader || answer.leader.peerId === holding.leader) continue;
     io.err(`bellwether: ${answer.leader.name} leads now, so the job is told to end\n`);
     job.signal('SIGTERM');
-    await pause(Math.max(windDownMsMin, ttlMs), signal);
+    const windDownMs = Math.max(windDownMsMin, ttlMs);
+    await pause(windDownMs, signal);
+    if (signal.aborted) break;
     job.signal('SIGKILL');
-    return;
+    return `it did not end within ${windDownMs / 1000} s after the lead had moved`;
   }
-}
-
-async function release({ client, io, name, fence }: Holding, holdMs: Ms): Promise<void> {
-  const never = new AbortController().signal;
-  for (const endMs = performance.now() + releaseMsMax; ; await pause(retryMs, never))
-    try {
-      await client.releaseLock({ name, fence, holdMs }, { timeoutMs: releaseMsMax });
-      return;
-    } catch (thrown) {
-      if (passes(thrown) && performance.now() < endMs) continue;
-      const why = clean(errorText(explained(thrown)));
-      io.err(`bellwether: the lock ${name} may stay for its time to live: ${why}\n`);
-      return;
-    }
+  return null;
 }
 
 /** Resolves with the job's exit code. Throws `outcome unknown` if the job was cut short. */
 export async function runUnderLock(holding: Holding): Promise<number> {
-  const { io, name, fence, words, sent, ttlMs } = holding;
+  const { io, name, fence, words, sent, ttlMs, signals } = holding;
   const env = { ...io.env, BELLWETHER_LOCK: name, BELLWETHER_FENCE: String(fence) };
   const { termMs, killMs } = timetableOf(ttlMs);
   const job = await startGuardedJob(words, env, { sent, termMs, killMs });
-  const received: NodeJS.Signals[] = [];
-  function passOn(signal: NodeJS.Signals): void {
-    job.signal(received.includes(signal) ? 'SIGKILL' : signal);
-    received.push(signal);
-  }
-  for (const signal of passedSignals) process.on(signal, passOn);
+  signals.passTo(job.signal);
   const done = new AbortController();
   const renewing = keepRenewing(holding, job, done.signal);
-  if (holding.leader !== null) void endWithLead(holding, job, done.signal);
+  const following = holding.leader === null ? null : endWithLead(holding, job, done.signal);
   const report = await job.ended;
   done.abort();
-  for (const signal of passedSignals) process.off(signal, passOn);
-  const failure = await renewing;
-  const isWhole = report !== null && !report.hasLapsed;
-  const holdMs = isWhole && !report.error ? holding.holdMs - msSince(sent) : 0;
-  await release(holding, Math.max(0, Math.round(holdMs)));
+  const failure = (await following) ?? (await renewing);
+  const wasStopped = signals.stopped.aborted;
+  await release({ ...holding, hasStarted: report?.error === undefined });
   if (report?.error) io.err(`bellwether: ${clean(`${words[0]}: ${report.error}`)}\n`);
-  if (isWhole) return report.code;
-  const [signal] = received;
-  if (signal !== undefined) return 128 + constants.signals[signal];
+  if (report !== null && !report.hasLapsed) return report.code;
+  if (wasStopped) return exitCodeAfter(signals.stopped);
   const why = failure ?? 'it was killed, or this command or its guard was stopped';
   throw new ExitError('outcome unknown', `the job under the lock ${name} was cut short: ${why}`);
 }
