@@ -51,7 +51,7 @@ const noProgress = { bytes: null, bytesTotal: null, detail: null };
 export interface Renewals {
   /** Resolves once the renewal has begun. Throws if it is refused. */
   begin(order: RenewalOrder): Promise<void>;
-  /** Takes up a renewal that was left unfinished, or deletes a snapshot that is no longer of use. */
+  /** Takes up a renewal that was left unfinished, or deletes a snapshot that is of no use. */
   resume(): Promise<void>;
   /** Deletes this snapshot if it is kept only for the round. */
   release(name: SnapshotName): Promise<void>;

@@ -1,4 +1,4 @@
-/** Carries out the steps of rules/fetch-steps.ts, which get a checked snapshot onto this machine. */
+/** Carries out the steps of rules/fetch-steps.ts, which get a snapshot and check it. */
 import { mkdir, stat } from 'node:fs/promises';
 import { present } from '../../base/assert.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';

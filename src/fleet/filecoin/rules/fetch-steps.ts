@@ -385,7 +385,7 @@ function onCompared(state: FetchState, answers: BranchAnswers, facts: FetchFacts
   if (discardsOld && !knowsNetwork && !plan.force)
     return fail(
       next,
-      "no node has answered to confirm the snapshot's network; --force discards the old store anyway",
+      "no node can confirm the snapshot's network; --force discards the old store anyway",
     );
   return go(next, { type: 'switch', height, discardsOld });
 }
