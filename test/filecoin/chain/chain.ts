@@ -19,23 +19,35 @@ export async function cutOff(node: Rpc): Promise<Undo> {
   return () => node('NetBlockRemove', everyone);
 }
 
+/** A fork may be heavier by chance. The producer would follow it, and then refuse its own miner. */
+function untilOutweighed(node: Rpc, producer: Rpc): Promise<true> {
+  const weightOf = async (rpc: Rpc): Promise<bigint> => BigInt(await rpc('ChainTipSetWeight', []));
+  const isLighter = async () => (await weightOf(node)) < (await weightOf(producer)) || null;
+  return until('the fork is the lighter chain', isLighter, { deadlineMs: 30 * epochMs });
+}
+
 /** Cuts a node off, and grows a chain of its own on it. */
-export async function fork(node: Rpc): Promise<Undo> {
+export async function fork(node: Rpc, producer: Rpc): Promise<Undo> {
   const reconnect = await cutOff(node);
   const halt = await startMining(node, 'fork');
-  return () => halt().then(reconnect);
+  return async () => {
+    await halt();
+    await untilOutweighed(node, producer);
+    await reconnect();
+  };
 }
 
 /** Leaves these nodes connected to each other alone, and grows a chain of their own on the first. */
 export async function forkTogether(
   nodes: readonly [Rpc, ...Rpc[]],
-  rest: readonly Rpc[],
+  rest: readonly [producer: Rpc, ...Rpc[]],
 ): Promise<Undo> {
   const blocked = { Peers: await Promise.all(rest.map((node) => node('ID'))) };
   for (const node of nodes) await node('NetBlockAdd', blocked);
   const halt = await startMining(nodes[0], 'fork');
   return async () => {
     await halt();
+    await untilOutweighed(nodes[0], rest[0]);
     for (const node of nodes) await node('NetBlockRemove', blocked);
   };
 }

@@ -17,7 +17,7 @@ const commands: Record<string, (repo: string) => Promise<unknown>> = {
   halt: chain.halt,
   resume: chain.resume,
   cut: async (repo) => undos.push(await cutOff(rpcIn(repo))),
-  fork: async (repo) => undos.push(await fork(rpcIn(repo))),
+  fork: async (repo) => undos.push(await fork(rpcIn(repo), chain.rpc)),
   mend: () => Promise.all(undos.splice(0).map((undo) => undo())),
 };
 const help = 'Commands: height, halt, resume, cut REPO, fork REPO, mend. Ctrl-D ends the chain.';

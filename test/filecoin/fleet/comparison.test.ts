@@ -94,13 +94,13 @@ test('a frozen node is named', async () => {
 });
 
 test('a node on a fork is named, although its head is fresh', async () => {
-  onTestFinished(await fork(fleet.rpcOf(victim)));
+  onTestFinished(await fork(fleet.rpcOf(victim), fleet.chain.rpc));
   await expectVictimOut('lotus-forked');
   expect((await fleet.lotusOf(victim)).finding?.facts.sync_status).toBe('synced');
 });
 
 test('a node on a fork never serves while its agent restarts', async () => {
-  onTestFinished(await fork(fleet.rpcOf(victim)));
+  onTestFinished(await fork(fleet.rpcOf(victim), fleet.chain.rpc));
   await expectVictimOut('lotus-forked');
   await fleet.signal(victim, 'SIGKILL');
   fleet.start(victim);
@@ -114,7 +114,7 @@ test('a node on a fork never serves while its agent restarts', async () => {
 });
 
 test('two nodes on a fork of their own do not outvote the one that follows the network', async () => {
-  const rest = [fleet.chain.rpc, fleet.rpcOf(master)];
+  const rest = [fleet.chain.rpc, fleet.rpcOf(master)] as const;
   onTestFinished(await forkTogether([fleet.rpcOf(victim), fleet.rpcOf('worker-1')], rest));
   const statuses = new Set<number | null>();
   const texts = new Set<string>();
@@ -170,7 +170,7 @@ test('status shows a wallet and its message behind a nonce gap, and doctor the p
 });
 
 test('a fork does not win when the other nodes stop', async () => {
-  onTestFinished(await fork(fleet.rpcOf(victim)));
+  onTestFinished(await fork(fleet.rpcOf(victim), fleet.chain.rpc));
   await expectVictimOut('lotus-forked');
   for (const name of others) await fleet.act(name, 'POST', 'lotus/stop');
   await expect.poll(height, withinEpochs(15)).toBeGreaterThan((await height()) + 8);

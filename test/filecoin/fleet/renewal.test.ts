@@ -111,7 +111,7 @@ test('a snapshot that is cut short, damaged or foreign leaves the old process ru
 });
 
 test('a snapshot that changes on the server, or is of a fork, leaves the old process', async () => {
-  const mend = await fork(fleet.rpcOf('worker-1'));
+  const mend = await fork(fleet.rpcOf('worker-1'), fleet.chain.rpc);
   // Mining has put the miner's key into that keystore.
   secrets = secretsNow();
   const heightOf = async () => (await fleet.rpcOf('worker-1')('ChainHead')).Height;
