@@ -7,7 +7,7 @@
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCode } from '../base/error.ts';
-import { hideCredentials } from '../base/secrets.ts';
+import { hideUrlSecrets } from '../base/secrets.ts';
 
 /** A file is rotated once it reaches this size. */
 export const fileBytesSoft = 1024 * 1024;
@@ -79,7 +79,7 @@ function wholeLines(text: string): { lines: string[]; rest: string } {
 
 /** A progress bar redraws itself after carriage returns. Only its last state is shown. */
 const shownLine = (line: string): string =>
-  hideCredentials(line.split('\r').findLast((part) => part.trim() !== '') ?? '');
+  hideUrlSecrets(line.split('\r').findLast((part) => part.trim() !== '') ?? '');
 
 export function createOutputLog(folder: string): OutputLog {
   async function tail(count: number): Promise<OutputPart> {

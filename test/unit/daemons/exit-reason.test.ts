@@ -37,3 +37,8 @@ test('a progress bar shows its last state, and a reader gets past a long one', a
   }
   expect(lines).toEqual(['importing', ' 80 GiB', 'done']);
 });
+
+test("a daemon's output shows neither the login nor the query of a URL", async () => {
+  const output = outputOf('Get "http://bob:word@host/a.car?key=word": refused\n');
+  expect((await output.tail(1)).lines).toEqual(['Get "http://***@host/a.car?*** refused']);
+});
