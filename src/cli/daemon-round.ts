@@ -86,7 +86,8 @@ export async function inDaemonRound(
       await round.work(node, sayOfNode, i + 1 === nodes.length);
     } catch (thrown) {
       const rest = nodes.slice(i + 1);
-      if (rest.length > 0) say(`the round ends; not ${done}: ${firstOf(rest, namedMax)}`);
+      const skips = rest.length > 0 ? `; not ${done}: ${firstOf(rest, namedMax)}` : '';
+      say(`the round ends at ${node}${skips}`);
       throw thrown;
     }
   const text = `${title} was ${done} on ${plural(nodes.length, 'machine')}`;

@@ -1,6 +1,7 @@
 /** The wallets of a Filecoin node, as `daemon status` shows them. */
 import { z } from 'zod';
 import type { Daemon } from '../client/index.ts';
+import { walletsMax } from '../daemons/lotus/lotus-probe.ts';
 
 const walletsSchema = z.array(
   z.object({ address: z.string(), balance: z.string(), default: z.boolean() }),
@@ -19,5 +20,9 @@ export function walletLines({ type, finding }: Pick<Daemon, 'type' | 'finding'>)
   const wallets = walletsIn(finding.facts.wallets);
   if (wallets === null) return ['unavailable; listing them takes a token that may write'];
   if (wallets.length === 0) return ['none'];
-  return wallets.map((one) => `${one.address}: ${one.balance}${one.default ? ' (default)' : ''}`);
+  const lines = wallets.map(
+    (one) => `${one.address}: ${one.balance}${one.default ? ' (default)' : ''}`,
+  );
+  if (lines.length < walletsMax) return lines;
+  return [...lines, `at most ${walletsMax} are shown; 'lotus wallet list' shows all`];
 }

@@ -5,7 +5,7 @@ import { type LotusRpc, type RpcAnswer, resultOf } from './lotus-rpc.ts';
 import { type SyncView, syncViewOf } from './sync-status.ts';
 
 /** Limit on the wallets whose balance is queried. */
-const walletsMax = 32;
+export const walletsMax = 32;
 const blockDelayDefaultS = 30;
 export const unavailable = 'unavailable';
 
