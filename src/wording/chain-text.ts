@@ -39,5 +39,6 @@ export function renewalText({ step, source, bytes, bytesTotal, detail }: Renewal
   const from = step === 'fetching' || step === 'done' ? ` from ${source}` : '';
   const total = bytesTotal ? ` of ${sizeOf(bytesTotal)}` : '';
   const amount = bytes ? `, ${sizeOf(bytes)}${total}` : '';
-  return `${renewalStepText(step)}${from}${amount}${detail === null ? '' : `: ${detail}`}`;
+  const label = step === 'done' ? ', with a warning' : '';
+  return `${renewalStepText(step)}${from}${amount}${detail === null ? '' : `${label}: ${detail}`}`;
 }

@@ -88,6 +88,7 @@ async function run(context: Context): Promise<void> {
   const { args, options, io, print } = context;
   if (args[0]?.toLowerCase() !== 'lotus')
     throw new ExitError('usage', clean(`renew: got '${args[0]}'. It takes only lotus`));
+  if (options.from === '') throw new ExitError('usage', '--from: it takes a URL or a file');
   if (options.all === true)
     return inDaemonRound(context, {
       type: 'lotus',

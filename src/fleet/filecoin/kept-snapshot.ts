@@ -30,6 +30,7 @@ const noteSchema: z.ZodType<SnapshotNote> = z.object({
       key: text,
       takesAny: z.boolean(),
       force: z.boolean(),
+      isLastSynced: z.boolean(),
       discardOld: z.boolean(),
       keep: z.boolean(),
       genesis: text.nullable(),

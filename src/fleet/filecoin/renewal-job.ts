@@ -41,5 +41,8 @@ export function peersOf(job: RenewalDeps): ChainMember[] {
 export const syncedPeersOf = (job: RenewalDeps): ChainMember[] =>
   peersOf(job).filter(({ state }) => state === 'synced');
 
+export const isDisputed = (job: RenewalDeps): boolean =>
+  [job.watch.report(), ...peersOf(job)].some((chain) => chain?.state === 'disputed');
+
 export const donorsOf = (job: RenewalDeps): string[] =>
   syncedPeersOf(job).flatMap(({ canExport, name }) => (canExport ? [name] : []));

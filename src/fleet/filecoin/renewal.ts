@@ -28,10 +28,12 @@ import {
 import {
   donorsOf,
   genesisOf,
+  isDisputed,
   type RenewalDeps,
   type RenewalJob,
   syncedPeersOf,
 } from './renewal-job.ts';
+import { disputeText } from './rules/branch.ts';
 import { resumeFetch, startFetch } from './rules/fetch-steps.ts';
 import {
   chooseOrigin,
@@ -42,7 +44,7 @@ import {
 import { copyLastsMs, isDispensable, offerOf } from './rules/snapshot-copy.ts';
 import type { SnapshotName } from './snapshot-exchange.ts';
 import { fetchSnapshot } from './snapshot-fetch.ts';
-import { checkNotLast, finishSwitch, type RenewalEnd, switchStore } from './store-switch.ts';
+import { finishSwitch, lastNodeError, type RenewalEnd, switchStore } from './store-switch.ts';
 
 const stopMsMax: Ms = 3000;
 const resumeEveryMs: Ms = 10_000;
@@ -82,7 +84,7 @@ function checkRenewable({ mode, desired, binary, folder, lastFailure, state }: D
 async function checkFile({ repo, exchange }: RenewalJob, path: string, key: string): Promise<void> {
   if ((await sizeOfFile(path)) === null) {
     if ((await exchange.offers()).some((offer) => offer.key === key)) return;
-    throw new AgentError('not-found', `the agent finds no file ${path} on its machine`);
+    throw new AgentError('not-found', `the agent finds no regular file ${path} on its machine`);
   }
   if ((await realpath(path)) === (await realpath(downloadPath(repo)).catch(() => null)))
     throw new AgentError(
@@ -103,14 +105,19 @@ async function planOf(job: RenewalJob, order: RenewalOrder): Promise<RenewalPlan
   const origin = chooseOrigin(order, facts);
   const key = hash('sha256', origin.type === 'export' ? '' : origin.location).slice(0, 32);
   if (origin.type === 'file') await checkFile(job, origin.location, key);
-  if (isServing(job.daemon.view()) && !order.force) await checkNotLast(job);
+  const isLastSynced =
+    isServing(job.daemon.view()) && (await job.members.isLastServing(job.watch.genesis()));
+  if (isLastSynced && !order.force) throw lastNodeError();
+  if (!facts.hasSyncedNode && isDisputed(job) && !order.force)
+    throw new AgentError('conflict', `${disputeText}; --force renews anyway`);
   if (!order.confirm) throw confirmationError(originText(origin), facts);
   return {
     startedAt: new Date().toISOString(),
     origin,
     key,
-    takesAny: order.from === null && !order.fromMember,
+    takesAny: origin.type === 'export' && !order.fromMember,
     force: order.force,
+    isLastSynced,
     discardOld: order.discardOld,
     keep: order.keep ?? false,
     genesis: facts.genesis,
@@ -148,7 +155,7 @@ export function createRenewals(deps: RenewalDeps, onChange: (renewal: Renewal) =
     if (readRenewalNote(repo) !== null) return 0;
     const { plan, copy } = readSnapshotNote(repo);
     const bytes = (await sizeOfFile(downloadPath(repo))) ?? 0;
-    const isOfUse = bytes > 0 ? copy !== null : offerOf(copy) !== null && copy?.path !== null;
+    const isOfUse = copy !== null && (bytes > 0 || copy.path !== null);
     const freeBytes = bytes > 0 ? await freeBytesOf(repo) : Number.POSITIVE_INFINITY;
     if (!isOfUse || isDispensable({ unusedMs: await unusedMsOf(repo), freeBytes, reserveBytes })) {
       await forgetSnapshot(repo);

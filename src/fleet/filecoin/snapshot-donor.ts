@@ -38,8 +38,9 @@ export function serveSnapshots(deps: DonorDeps, renewals: Pick<Renewals, 'releas
   /** An operator may have deleted the file. */
   async function offered(): Promise<{ offer: SnapshotOffer; path: string } | null> {
     if (repo === null || content.provider() === null) return null;
-    const { copy } = readSnapshotNote(repo);
-    const offer = offerOf(copy);
+    const { plan, copy } = readSnapshotNote(repo);
+    // The server may have replaced a file that a failed renewal has left.
+    const offer = plan !== null || copy?.status === 'spare' ? offerOf(copy) : null;
     const path = pathOf(repo, copy);
     return offer !== null && (await sizeOfFile(path)) === offer.bytesTotal ? { offer, path } : null;
   }

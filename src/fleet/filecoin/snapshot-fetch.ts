@@ -13,7 +13,14 @@ import {
   sizeOfFile,
   writeSnapshotNote,
 } from './kept-snapshot.ts';
-import { donorsOf, genesisOf, peersOf, type RenewalJob, syncedPeersOf } from './renewal-job.ts';
+import {
+  donorsOf,
+  genesisOf,
+  isDisputed,
+  peersOf,
+  type RenewalJob,
+  syncedPeersOf,
+} from './renewal-job.ts';
 import { readBlocksAt } from './renewal-questions.ts';
 import type { BranchAnswers } from './rules/branch.ts';
 import {
@@ -76,8 +83,7 @@ async function askForBlocks(job: RenewalJob, height: number): Promise<BranchAnsw
   const synced = await Promise.all(asked);
   if (own?.state === 'synced')
     synced.push({ name: 'this node', cids: await readBlocksAt(job.daemon, height, job.signal) });
-  const isDisputed = [own, ...peersOf(job)].some((chain) => chain?.state === 'disputed');
-  return { synced, isDisputed };
+  return { synced, isDisputed: isDisputed(job) };
 }
 
 const whileFetching =
@@ -147,6 +153,12 @@ function eventOf(thrown: unknown, { action }: FetchStep): FetchEvent {
   return { type: code === 'unavailable' || code === 'timeout' ? 'broken' : 'aborted', why };
 }
 
+/** Why the step repeats an action. */
+function troubleOf(event: FetchEvent | null): string | null {
+  if (event?.type === 'compared') return 'waiting for a synced node to confirm its head';
+  return event?.type === 'broken' ? `trying again after "${event.why}"` : null;
+}
+
 function show(job: RenewalJob, { state, action }: FetchStep, trouble: string | null): void {
   const source = state.copy === null ? {} : { source: state.copy.source };
   const isChecking = action.type === 'verify' || action.type === 'compare';
@@ -183,7 +195,7 @@ export async function fetchSnapshot(
         const { height, discardsOld } = action;
         return { source, snapshot: pathOf(repo, state.copy), height, discardsOld };
       }
-      show(job, step, event?.type === 'broken' ? `trying again after "${event.why}"` : null);
+      show(job, step, troubleOf(event));
       try {
         await waitBefore(job, step);
         event = await perform(job, step, child);

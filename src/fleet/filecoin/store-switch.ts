@@ -40,13 +40,15 @@ export interface RenewalEnd {
 
 const sleep = ({ signal }: RenewalJob, ms: Ms): Promise<void> => wait(ms, undefined, { signal });
 
-export async function checkNotLast({ members, watch }: RenewalJob): Promise<void> {
-  if (!(await members.isLastServing(watch.genesis()))) return;
-  throw new AgentError(
+export const lastNodeError = (): AgentError =>
+  new AgentError(
     'conflict',
     "this is the fleet's last synced Lotus, and it serves no calls during a renewal; " +
       '--force renews it anyway',
   );
+
+async function checkNotLast({ members, watch }: RenewalJob): Promise<void> {
+  if (await members.isLastServing(watch.genesis())) throw lastNodeError();
 }
 
 function factsOf({ daemon, repo, watch }: RenewalJob): SwitchFacts {

@@ -21,6 +21,8 @@ export type Branch =
   /** `unknown` may change at the next try. With `unchecked`, there is nothing to wait for. */
   | { readonly type: 'other' | 'unknown' | 'unchecked'; readonly why: string };
 
+export const disputeText = 'the members dispute the chain, so no snapshot can be checked';
+
 export function judgeBranch(
   head: SnapshotHead,
   { synced, isDisputed }: BranchAnswers,
@@ -34,11 +36,7 @@ export function judgeBranch(
     const why = `${differing.name} is synced, and has other blocks at height ${head.height}`;
     return { type: 'other', why: `the snapshot is of another branch: ${why}` };
   }
-  if (isDisputed)
-    return {
-      type: 'unknown',
-      why: "the members dispute the chain, so the snapshot can't be checked",
-    };
+  if (isDisputed) return { type: 'unknown', why: disputeText };
   // Members before 0.7 export, but don't tell their blocks.
   if (isExport) return { type: 'shared' };
   if (synced.length === 0 && !hadSyncedNode) return { type: 'unchecked', why: nothingToCompare };

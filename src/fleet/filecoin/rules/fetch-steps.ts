@@ -93,6 +93,8 @@ export interface FetchState {
   readonly tries: number;
   /** A server that can't resume makes progress only beyond this size. */
   readonly bytesMost: number;
+  /** The head of the snapshot that the last order was refused for. */
+  readonly doubtedHead: string | null;
   /** The members that are not asked again, each with the reason. */
   readonly shunned: Readonly<Record<string, string>>;
 }
@@ -177,6 +179,9 @@ function ifRoom(state: FetchState, facts: FetchFacts, action: FetchAction): Fetc
   return room.type === 'refused' ? fail(state, room.why) : go(state, action);
 }
 
+const isComplete = ({ copy }: FetchState, { bytes }: FetchFacts): boolean =>
+  copy?.bytesTotal === bytes;
+
 function isUsable(plan: RenewalPlan, copy: SnapshotCopy, facts: FetchFacts): boolean {
   if (copy.path !== null || isCutExport(copy) || !(plan.takesAny || copy.key === plan.key))
     return false;
@@ -192,7 +197,8 @@ export function startFetch(
   kept: SnapshotCopy | null,
   facts: FetchFacts,
 ): FetchStep {
-  const state: FetchState = { plan, copy: null, tries: 0, bytesMost: 0, shunned: {} };
+  const doubtedHead = kept?.status === 'doubted' ? (kept.head?.cids[0] ?? null) : null;
+  const state: FetchState = { plan, copy: null, tries: 0, bytesMost: 0, doubtedHead, shunned: {} };
   const { origin } = plan;
   const { fileBytes } = facts;
   if (origin.type === 'file' && fileBytes !== null) {
@@ -203,8 +209,10 @@ export function startFetch(
   }
   if (kept === null || !isUsable(plan, kept, facts)) return afresh(go(state, { type: 'look' }));
   const next = { ...state, copy: kept, bytesMost: facts.bytes };
-  // It is verified again, since the disk may have damaged it.
-  return facts.bytes === kept.bytesTotal ? verify(next, facts) : go(next, { type: 'look' });
+  if (facts.bytes !== kept.bytesTotal) return go(next, { type: 'look' });
+  // The server may have replaced the file since an earlier order, and the disk may have damaged it.
+  const isOld = kept.url !== null && kept.key === plan.key && kept.orderedAt !== plan.startedAt;
+  return isOld ? go(next, open(next, facts)) : verify(next, facts);
 }
 
 /** Goes on after a restart of the agent. An export loads its donor, so only an order begins one. */
@@ -291,6 +299,7 @@ function onOpened(state: FetchState, opened: Opened, facts: FetchFacts): FetchSt
   const { url, offset, version, bytesTotal, isCompressed } = opened;
   const sizes = [copy?.bytesTotal ?? null, bytesTotal].filter((size) => size !== null);
   const isSame = copy?.version === version && new Set(sizes).size <= 1;
+  if (isSame && isComplete(state, facts)) return verify(state, facts);
   if (!isSame && copy?.orderedAt === plan.startedAt)
     return failAndDelete(state, 'the snapshot has changed on the server during its download');
   if (!isSame && offset > 0) return fromOrigin({ ...state, copy: null }, [], facts);
@@ -314,6 +323,7 @@ function onBroken(
   // The export may have killed its Lotus, and would do the same to the next one.
   if (done.type === 'export') return fail(state, `the export of ${done.member} failed: ${why}`);
   if (done.type !== 'open' && done.type !== 'download') return fail(state, why);
+  if (isComplete(state, facts)) return verify(state, facts);
   const triesMax = state.copy === null ? firstTriesMax : urlTriesMax;
   if (state.tries < triesMax) return again(state, open(state, facts));
   return fail(state, `the download failed: ${why}`);
@@ -328,6 +338,8 @@ function onDeclined(
   if (done.type === 'export')
     return go({ ...shunning(state, done.member, why), copy: null }, { type: 'look' });
   if (done.type === 'pull') return onPullBroken(state, done.member, why);
+  // Archives drop their older snapshots.
+  if (isComplete(state, facts)) return verify(state, facts);
   if (!state.copy?.url) return fail(state, `the download failed: ${why}`);
   // A redirect may have expired. The origin leads to the file again, or shows that it has changed.
   const next = changed(state, { url: null });
@@ -343,8 +355,14 @@ function onDamaged(state: FetchState, why: string): FetchStep {
   return afresh(go(next, { type: 'look' }));
 }
 
-const doubt = (state: FetchState, why: string): FetchStep =>
-  fail(changed(state, { status: 'doubted' }), `${why}; --force imports it anyway`);
+/** The last synced node waives a check only once the operator has been told that it fails. */
+const isWaived = ({ plan, copy, doubtedHead }: FetchState): boolean =>
+  plan.force && (!plan.isLastSynced || copy?.head?.cids[0] === doubtedHead);
+
+function doubt(state: FetchState, why: string): FetchStep {
+  const remedy = state.plan.force ? 'repeating this command' : '--force';
+  return fail(changed(state, { status: 'doubted' }), `${why}; ${remedy} imports it anyway`);
+}
 
 function onVerified(
   before: FetchState,
@@ -362,7 +380,7 @@ function onVerified(
   if (!isStale(head.height, facts.tipHeight)) return go(state, compare);
   const age = plural((facts.tipHeight ?? 0) - head.height, 'epoch');
   const warning = `the snapshot is stale: its head is ${age} old`;
-  return state.plan.force ? go(changed(state, { warning }), compare) : doubt(state, warning);
+  return isWaived(state) ? go(changed(state, { warning }), compare) : doubt(state, warning);
 }
 
 function onCompared(state: FetchState, answers: BranchAnswers, facts: FetchFacts): FetchStep {
@@ -372,9 +390,9 @@ function onCompared(state: FetchState, answers: BranchAnswers, facts: FetchFacts
   const { holder, orderedAt, path } = copyIn(state);
   const isExport = holder === null && orderedAt === null && path === null;
   const branch = judgeBranch(head, answers, { hadSyncedNode: plan.hadSyncedNode, isExport });
-  if (branch.type === 'unknown' && !plan.force && state.tries < compareTriesMax)
+  if (branch.type === 'unknown' && !isWaived(state) && state.tries < compareTriesMax)
     return again(state, { type: 'compare', height });
-  if ((branch.type === 'unknown' || branch.type === 'other') && !plan.force)
+  if ((branch.type === 'unknown' || branch.type === 'other') && !isWaived(state))
     return doubt(state, branch.why);
   const warning = branch.type === 'shared' ? copyIn(state).warning : branch.why;
   const next = changed(state, { status: 'verified', warning });

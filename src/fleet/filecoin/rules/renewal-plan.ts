@@ -16,9 +16,11 @@ export interface RenewalPlan {
   readonly origin: Origin;
   /** Names the origin among the members. */
   readonly key: string;
-  /** The order named no source, so a member's verified file will do, whatever its origin. */
+  /** No source is named or configured, so any member's verified file is as good as an export. */
   readonly takesAny: boolean;
   readonly force: boolean;
+  /** The order needed its force for that, so it may not mean to waive a check too. */
+  readonly isLastSynced: boolean;
   readonly discardOld: boolean;
   /** The file stays afterwards, for the next member of a round. */
   readonly keep: boolean;
@@ -57,8 +59,18 @@ export function confirmationError(source: string, facts: OrderFacts): AgentError
   return new AgentError('needs-confirmation', `${text}${warning}`);
 }
 
+function urlOrigin(location: string): Origin {
+  const { username, password } = new URL(location);
+  try {
+    decodeURIComponent(`${username}:${password}`);
+  } catch {
+    throw new AgentError('bad-request', "the URL's login is not percent-encoded; write % as %25");
+  }
+  return { type: 'url', location };
+}
+
 function originNamed(from: string): Origin {
-  if (isUrl(from)) return { type: 'url', location: from };
+  if (isUrl(from)) return urlOrigin(from);
   if (from.startsWith('/')) return { type: 'file', location: from };
   throw new AgentError('bad-request', 'from: it takes an absolute path, or an http(s) URL');
 }

@@ -51,7 +51,7 @@ export interface SnapshotCopy {
 export const isStale = (height: number, tipHeight: number | null): boolean =>
   tipHeight !== null && tipHeight - height > staleEpochs;
 
-/** What a node tells the members that look for a snapshot. */
+/** What a node tells the members that look for a snapshot, while it renews or keeps a spare. */
 export function offerOf(copy: SnapshotCopy | null): SnapshotOffer | null {
   if (copy === null || (copy.status !== 'verified' && copy.status !== 'spare')) return null;
   const { key, head, bytesTotal, unpackedBytes } = copy;

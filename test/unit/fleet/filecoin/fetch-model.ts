@@ -42,6 +42,7 @@ export const planOf = (more: Partial<RenewalPlan> = {}): RenewalPlan => ({
   key: 'archive',
   takesAny: false,
   force: false,
+  isLastSynced: false,
   discardOld: false,
   keep: false,
   genesis: 'main',

@@ -70,6 +70,21 @@ describe('from a URL', () => {
     expect(world.download).toBe(whole('b'));
   });
 
+  test.for([
+    ['is the latest no more', { latest: 'b' }, 'a'],
+    ['is gone', { latest: 'b', files: { b: whole('b') } }, 'a'],
+    ['is on a server that is down', { isServerDown: true }, 'a'],
+    ["is on a server that can't resume", { resumes: false }, 'a'],
+    ['was replaced', { files: { a: whole('b') } }, 'b'],
+  ] as const)('a kept file that %s is fetched again only if replaced', ([, more, snapshot]) => {
+    const world = createWorld();
+    world.run(planOf());
+    Object.assign(world, more);
+    expect(world.run(planOf({ force: true }))).toMatchObject(switched);
+    expect(world.download).toBe(whole(snapshot));
+    expect(world.sentBy).toEqual({ server: snapshot === 'a' ? size : 2 * size });
+  });
+
   test('a download from another origin is not continued', () => {
     const world = createWorld();
     world.run(planOf());
@@ -169,6 +184,28 @@ describe('checks', () => {
     expect(world.run(planOf({ force: true }))).toMatchObject(switched);
     expect(world.copy?.warning).toContain(why);
     expect(world.sentBy).toEqual({ server: size });
+  });
+
+  test.for([
+    [{ files: { a: whole('fork') } }, {}],
+    [{ files: { a: whole('stale') } }, {}],
+    [{ operatorsFile: whole('fork') }, fromFile],
+  ] as const)(
+    "the last synced node's force waives a check only when repeated: %#",
+    ([more, from]) => {
+      const world = worldWith(more);
+      const order = () => world.run(planOf({ ...from, force: true, isLastSynced: true }));
+      expect(order()).toEqual(failed('repeating this command imports it anyway'));
+      expect(order()).toMatchObject(switched);
+    },
+  );
+
+  test('a repeat waives nothing for another snapshot than the refused one', () => {
+    const world = worldWith({ files: { a: whole('fork') } });
+    const order = () => world.run(planOf({ force: true, isLastSynced: true }));
+    order();
+    world.files.a = whole('stale');
+    expect(order()).toEqual(failed('stale'));
   });
 
   test('a retry without force fetches anew what was doubted', () => {

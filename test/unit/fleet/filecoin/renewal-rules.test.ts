@@ -46,6 +46,7 @@ test('the question says if there is nothing to compare with', () => {
 
 test.for([
   [{ from: 'a.car' }, {}, 'absolute path'],
+  [{ from: 'http://user:5%@host/' }, {}, 'percent-encoded'],
   [{ from: url, fromMember: true }, {}, 'exclude each other'],
   [{ fromMember: true }, { hasDonor: false }, 'use --from'],
 ] as const)('the order %o is refused', ([order, facts, why]) => {
