@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { cutOff, fork, forkTogether, startChain } from '../chain/chain.ts';
 import { worker } from '../chain/genesis.ts';
 import { epochMs } from '../chain/lotus-program.ts';
@@ -160,7 +160,8 @@ test('status shows a wallet and its message behind a nonce gap, and doctor the p
     const message = { From, To: worker, Value: '1', Nonce, ...gas };
     await rpc('MpoolPush', await rpc('WalletSignMessage', From, message));
   }
-  await send(1);
+  // The message pool learns of a new account an epoch after its balance shows.
+  await vi.waitFor(() => send(1), withinEpochs(5));
   await expect.poll(status, withinEpochs(10)).toMatch(/missing\s+nonce\s+0/);
   await expectEverywhere(`daemon-problem-lasts ${master}`);
   expect(await readiness(master)).toBe(200);
