@@ -74,7 +74,8 @@ build() {
   part=$(mktemp -d "$dir/.part-XXXXXX")
   say "building $1 (1 to 4 minutes on 2 cores, the first time with downloads)"
   (cd "$1" && GOFLAGS='' GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=${cgo:-0} \
-    "$go_command" build -buildvcs=false -trimpath -ldflags='-s -w' "${@:2}" -o "$part" "${package:-tool}") >&2 ||
+    "$go_command" build -buildvcs=false -trimpath -ldflags='-s -w' -gcflags=all=-dwarf=false \
+    "${@:2}" -o "$part" "${package:-tool}") >&2 ||
     { rm -rf "$part"; fail "building $1 failed"; }
   mv -f "$part"/* "$dir/"
   rmdir "$part"
