@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
+import { runsWholeTables } from '../tables.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { storeOf } from './many-pins.ts';
@@ -88,38 +89,49 @@ test('the next version of a folder goes to the holders of the last', async () =>
   await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
 });
 
-test('a pin made by CID gets its size and keeps its version, and the size goes with it', async () => {
-  const folder = join(cluster.dir, 'sized');
-  const bytes = randomBytes(200_000);
-  mkdirSync(folder);
-  writeFileSync(join(folder, 'file'), bytes);
-  await json('add', folder, '--wait');
-  const cid = `${CID.createV1(0x55, await sha256.digest(bytes))}`;
-  const files = `${cluster.node('master-1').url}/v1/files`;
-  const plainSum = async () => ((await getJson(files)) as { bytes: number }).bytes;
-  const before = await plainSum();
-  const policy = ['--name', 'by-cid', '--label', 'made=by-cid', '--min', '2', '--max', '2'];
-  const { version } = await json('pin', 'add', cid, ...policy);
+const testAtNight = test.runIf(runsWholeTables);
 
-  const pinned = () => getJson(`${cluster.node('master-1').url}/v1/pins/${cid}`);
-  await expect.poll(pinned, deadline).toMatchObject({ bytes: 200_000, version, verified: 2 });
-  const label = { key: 'made', value: 'by-cid', pins: 1, bytes: 200_000, bytesWithCopies: 400_000 };
-  expect((await json('usage')).labels).toContainEqual(label);
-  expect((await cli('ls')).out).toMatch(/by-cid.* 200\.0 kB|200\.0 kB.*by-cid/);
-  expect(await plainSum()).toBe(before + 200_000);
-  const entry = { name: 'by-cid', bytes: 200_000, public: false };
-  expect((await json('du')).entries).toContainEqual(entry);
-  const { copies } = await json('pin', 'status', cid);
-  const lose = async () => (await json('what-if', 'lose', copies[0].node)).bytesToCopy;
-  const withPin = await lose();
+testAtNight(
+  'a pin made by CID gets its size and keeps its version, and the size goes with it',
+  async () => {
+    const folder = join(cluster.dir, 'sized');
+    const bytes = randomBytes(200_000);
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'file'), bytes);
+    await json('add', folder, '--wait');
+    const cid = `${CID.createV1(0x55, await sha256.digest(bytes))}`;
+    const files = `${cluster.node('master-1').url}/v1/files`;
+    const plainSum = async () => ((await getJson(files)) as { bytes: number }).bytes;
+    const before = await plainSum();
+    const policy = ['--name', 'by-cid', '--label', 'made=by-cid', '--min', '2', '--max', '2'];
+    const { version } = await json('pin', 'add', cid, ...policy);
 
-  const rows = `${cluster.node('master-1').url}/v1/index/content_metadata?prefix=$bw/size/`;
-  const hasRow = async () => JSON.stringify(await getJson(rows)).includes(cid);
-  expect(await hasRow()).toBe(true);
-  await cli('pin', 'rm', cid);
-  await expect.poll(hasRow, deadline).toBe(false);
-  expect(withPin - (await lose())).toBe(200_000);
-});
+    const pinned = () => getJson(`${cluster.node('master-1').url}/v1/pins/${cid}`);
+    await expect.poll(pinned, deadline).toMatchObject({ bytes: 200_000, version, verified: 2 });
+    const label = {
+      key: 'made',
+      value: 'by-cid',
+      pins: 1,
+      bytes: 200_000,
+      bytesWithCopies: 400_000,
+    };
+    expect((await json('usage')).labels).toContainEqual(label);
+    expect((await cli('ls')).out).toMatch(/by-cid.* 200\.0 kB|200\.0 kB.*by-cid/);
+    expect(await plainSum()).toBe(before + 200_000);
+    const entry = { name: 'by-cid', bytes: 200_000, public: false };
+    expect((await json('du')).entries).toContainEqual(entry);
+    const { copies } = await json('pin', 'status', cid);
+    const lose = async () => (await json('what-if', 'lose', copies[0].node)).bytesToCopy;
+    const withPin = await lose();
+
+    const rows = `${cluster.node('master-1').url}/v1/index/content_metadata?prefix=$bw/size/`;
+    const hasRow = async () => JSON.stringify(await getJson(rows)).includes(cid);
+    expect(await hasRow()).toBe(true);
+    await cli('pin', 'rm', cid);
+    await expect.poll(hasRow, deadline).toBe(false);
+    expect(withPin - (await lose())).toBe(200_000);
+  },
+);
 
 test('pin verify finds a corrupt block, which is then fetched again', async () => {
   const cid = await add('--min', '3');

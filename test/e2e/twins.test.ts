@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
+import { runsWholeTables } from '../tables.ts';
 import { master, newcomer, useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';
@@ -89,7 +90,10 @@ test('a rule that moves a further bucket to the other zone fails no write', asyn
   await changeRuleOfBusyBucket(buckets, { megabytes: 30 });
 });
 
-test('a restart moves neither', async () => {
+// In the gate, busy-buckets.test.ts and placement.test.ts lose and remove holders.
+const testAtNight = test.runIf(runsWholeTables);
+
+testAtNight('a restart moves neither', async () => {
   const before = await settleInBothZones();
   await must(remote, 'safe-to-stop', '--wait', '1m', '--reserve', '2m');
   await cluster.signal(remote, 'SIGTERM');
@@ -100,7 +104,7 @@ test('a restart moves neither', async () => {
   expect(await settleInBothZones()).toEqual(before);
 });
 
-test('a lost node is replaced for both, and its zone gets both again', async () => {
+testAtNight('a lost node is replaced for both, and its zone gets both again', async () => {
   await must(master, 'config', 'set', 'timing.repairGraceMs', '5000');
   await cluster.signal(remote, 'SIGKILL');
   await settle('the node is replaced', (nodes) => `${nodes}` === `${local}`);
@@ -109,19 +113,19 @@ test('a lost node is replaced for both, and its zone gets both again', async () 
   await settleInBothZones();
 });
 
-test('a new node in a further zone gets both', async () => {
+testAtNight('a new node in a further zone gets both', async () => {
   cluster.start(newcomer);
   const isSpread = (nodes: string[]) => nodes.includes(remote) && nodes.includes(newcomer);
   await settle('each zone has one copy', (nodes) => nodes.length === 3 && isSpread(nodes));
 });
 
-test('a changed rule moves both', async () => {
+testAtNight('a changed rule moves both', async () => {
   const rule = workers.flatMap((node) => ['--on', node]);
   for (const twin of twins()) await must(master, 'pin', 'add', twin, ...rule);
   await settle('the rule is met', (nodes) => `${nodes}` === `${workers}`);
 });
 
-test('a holder that leaves takes nothing of either', async () => {
+testAtNight('a holder that leaves takes nothing of either', async () => {
   await must(remote, 'leave', '--drain');
   await writers.goOn();
   await writers.stop();
