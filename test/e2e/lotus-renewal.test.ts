@@ -131,7 +131,7 @@ test('a round downloads once, through a broken connection and a kill, and leaves
   const { exitCode, stderr } = await round;
   expect(exitCode, stderr).toBe(0);
   expect(stderr).toMatch(
-    new RegExp(`renewed from ${first}, with a warning: F3 was \\d+ epochs behind`),
+    new RegExp(`renewed from ${first}, with a warning: F3 was [\\d,]+ epochs behind`),
   );
   expect([archive.offsets, exports]).toEqual([[0, 50, 100], 1]);
   expect(existsSync(join(secondRepo, 'datastore/chain', imported))).toBe(true);
