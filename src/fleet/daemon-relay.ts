@@ -22,7 +22,7 @@ import {
   daemonRequestSchema,
   type RenewalOrder,
 } from '../wire/daemon-message.ts';
-import { supports } from '../wire/features.ts';
+import { startingError, supports } from '../wire/features.ts';
 import type { Certificate } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { actInTurn } from './daemon-turn.ts';
@@ -91,8 +91,14 @@ function checkRight(sender: Certificate | null, request: DaemonRequest): Certifi
 }
 
 /** Says which member failed, and whether a change may have been made. */
-function relayError(thrown: unknown, member: string, request: DaemonRequest): AgentError {
+function relayError(
+  thrown: unknown,
+  { member, version }: { member: string; version: string | null },
+  request: DaemonRequest,
+): AgentError {
   const { code, message } = asAgentError(thrown);
+  const starting = startingError(member, version, 'daemon-relay');
+  if (code === 'not-built' && starting !== null) return starting;
   if (code === 'not-built')
     return new AgentError(
       code,
@@ -163,7 +169,7 @@ export function startDaemonRelay(
         body,
       ) as DaemonAnswer;
     } catch (thrown) {
-      throw relayError(thrown, member, request);
+      throw relayError(thrown, { member, version: directory.infoOf(peer).version }, request);
     }
   };
 }

@@ -16,6 +16,7 @@ import type { AuditEntry, AuditLog } from '../node/access/api.ts';
 import type { Node } from '../node/node.ts';
 import { unknownMember } from '../node/replica/unknown-member.ts';
 import { encode } from '../wire/cbor.ts';
+import { startingError } from '../wire/features.ts';
 import type { Certificate } from '../wire/member.ts';
 import {
   decodeMemberAnswer,
@@ -80,8 +81,10 @@ function checkRight(sender: Certificate | null, { type }: MemberQuestion): void 
     );
 }
 
-function relayError(thrown: unknown, member: string): AgentError {
+function relayError(thrown: unknown, member: string, version: string | null): AgentError {
   const { code, message } = asAgentError(thrown);
+  const starting = startingError(member, version, 'member-relay');
+  if (code === 'not-built' && starting !== null) return starting;
   if (code === 'not-built')
     return new AgentError(
       code,
@@ -170,7 +173,7 @@ export function createMemberRelay(deps: MemberRelayDeps): MemberRelay {
     if (peer === undefined) throw unknownMember(member, directory.configuration().members);
     if (peer === self) return answerHere(question);
     const answer = await askPeer(peer, question).catch((thrown: unknown) => {
-      throw relayError(thrown, member);
+      throw relayError(thrown, member, deps.node().directory.infoOf(peer).version);
     });
     if (question.type !== 'status') return answer;
     return withUrlsOf(await deps.status(), answer as StatusPage);

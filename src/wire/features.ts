@@ -55,6 +55,8 @@ const features = {
   'chain-renewal': { release: '0.6', what: 'a chain store can be renewed' },
   // Keep the policy when the name is made private.
   'bucket-policies': { release: '0.6', what: 'a bucket can get a policy' },
+  // Answer for itself only on its own port.
+  'member-relay': { release: '0.7', what: 'members answer over the mesh' },
   // Never take over the lock of a dead holder.
   locks: { release: '0.7', what: 'a lock can be taken' },
   // Spend the token at its first use, and ignore its rank.
@@ -78,6 +80,19 @@ export const releaseNeededBy = (stateVersion: number): Release | null =>
 /** Whether a program of this version has the feature. */
 export const supports = (version: string, feature: Feature): boolean =>
   !isOlder(version, releaseOfFeature(feature));
+
+/**
+ * Explains a member's `not-built`: an agent that has the feature registers its requests a moment
+ * after it has joined the mesh. Returns null if the member may really be older.
+ */
+export function startingError(
+  member: string,
+  version: string | null,
+  feature: Feature,
+): AgentError | null {
+  if (version === null || !supports(version, feature)) return null;
+  return new AgentError('unavailable', `${member} does not answer (its agent is starting)`);
+}
 
 export function featureRefusal(feature: Feature, obstacle: string | null = null): AgentError {
   const { release, what } = features[feature];
