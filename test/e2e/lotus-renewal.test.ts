@@ -33,10 +33,21 @@ const renew = (...more: string[]) =>
     env: { BELLWETHER_DATA: cluster.node(master).data },
     reject: false,
   });
-const order = () => cluster.act(target, 'POST', 'lotus/renew', { confirm: true });
 const renewal = async () => (await cluster.view(target, 'lotus'))?.renewal;
 const blocks = (): string[] =>
   globSync('**', { cwd: join(repo, 'datastore/chain') }).filter((name) => name !== '.');
+
+/** With epochs of a second, a busy machine sees the donor as behind for moments. */
+async function beginImport(): Promise<void> {
+  const order = async () =>
+    (await cluster.act(target, 'POST', 'lotus/renew', { confirm: true })).body;
+  await expect.poll(order, patiently).not.toHaveProperty('code');
+  const progress = async () => ({ blocks: blocks(), renewal: await renewal() });
+  await expect.poll(progress, patiently).toEqual({
+    blocks: expect.arrayContaining([imported]),
+    renewal: expect.objectContaining({ step: 'importing' }),
+  });
+}
 
 beforeAll(async () => {
   serveExports(donor.server, () => {
@@ -60,6 +71,10 @@ beforeAll(async () => {
     writeFileSync(join(cluster.dir, `${name}.yaml`), JSON.stringify({ daemons: { lotus } }));
   cluster.startAll();
   await cluster.leads(master);
+  // The stand-in program exports nothing, so it must be no donor.
+  const stop = async () =>
+    (await cluster.act(second, 'POST', 'lotus/stop').catch(() => null))?.status;
+  await vi.waitUntil(async () => (await stop()) === 200, patiently);
   const refusal = async () => (await cluster.act(target, 'POST', 'lotus/renew')).body.code;
   await vi.waitUntil(async () => (await refusal()) === 'needs-confirmation', patiently);
 });
@@ -95,15 +110,13 @@ test.for([
 
 test('the old store outlasts a stop during the import, and goes once the new one syncs', async () => {
   writeFileSync(join(repo, 'hold'), '');
-  await order();
-  await expect.poll(blocks, patiently).toContain(imported);
+  await beginImport();
   await cluster.act(target, 'POST', 'lotus/stop');
   await expect.poll(renewal, patiently).toMatchObject({ step: 'failed' });
   await cluster.act(target, 'POST', 'lotus/start');
   expect(blocks()).toEqual([old]);
 
-  await order();
-  await expect.poll(blocks, patiently).toContain(imported);
+  await beginImport();
   await cluster.signal(target, 'SIGKILL');
   expect(blocks()).toContain(`bellwether-old/${old}`);
   rmSync(join(repo, 'hold'));
@@ -115,6 +128,7 @@ test('the old store outlasts a stop during the import, and goes once the new one
 });
 
 test('a round downloads once, through a broken connection and a kill, and leaves no file', async () => {
+  await cluster.act(second, 'POST', 'lotus/start');
   archive.publish({ head: car });
   archive.breaks = [50];
   archive.stallsAt = 100;

@@ -89,11 +89,8 @@ test('the next version of a folder goes to the holders of the last', async () =>
   await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
 });
 
-const testAtNight = test.runIf(runsWholeTables);
-
-testAtNight(
-  'a pin made by CID gets its size and keeps its version, and the size goes with it',
-  async () => {
+if (runsWholeTables)
+  test('a pin made by CID gets its size and keeps its version, and the size goes with it', async () => {
     const folder = join(cluster.dir, 'sized');
     const bytes = randomBytes(200_000);
     mkdirSync(folder);
@@ -130,8 +127,7 @@ testAtNight(
     await cli('pin', 'rm', cid);
     await expect.poll(hasRow, deadline).toBe(false);
     expect(withPin - (await lose())).toBe(200_000);
-  },
-);
+  });
 
 test('pin verify finds a corrupt block, which is then fetched again', async () => {
   const cid = await add('--min', '3');

@@ -91,51 +91,51 @@ test('a rule that moves a further bucket to the other zone fails no write', asyn
 });
 
 // In the gate, busy-buckets.test.ts and placement.test.ts lose and remove holders.
-const testAtNight = test.runIf(runsWholeTables);
+if (runsWholeTables) {
+  test('a restart moves neither', async () => {
+    const before = await settleInBothZones();
+    await must(remote, 'safe-to-stop', '--wait', '1m', '--reserve', '2m');
+    await cluster.signal(remote, 'SIGTERM');
+    await writers.goOn();
+    const missed = await cidOfFile(Buffer.from(present(writers.acknowledged.at(-1), 'an object')));
+    expect(holdersOf(missed)).toEqual(before[1]?.filter((node) => node !== remote));
+    await startAll();
+    expect(await settleInBothZones()).toEqual(before);
+  });
 
-testAtNight('a restart moves neither', async () => {
-  const before = await settleInBothZones();
-  await must(remote, 'safe-to-stop', '--wait', '1m', '--reserve', '2m');
-  await cluster.signal(remote, 'SIGTERM');
-  await writers.goOn();
-  const missed = await cidOfFile(Buffer.from(present(writers.acknowledged.at(-1), 'an object')));
-  expect(holdersOf(missed)).toEqual(before[1]?.filter((node) => node !== remote));
-  await startAll();
-  expect(await settleInBothZones()).toEqual(before);
-});
+  test('a lost node is replaced for both, and its zone gets both again', async () => {
+    await must(master, 'config', 'set', 'timing.repairGraceMs', '5000');
+    await cluster.signal(remote, 'SIGKILL');
+    await settle('the node is replaced', (nodes) => `${nodes}` === `${local}`);
+    await must(master, 'config', 'unset', 'timing.repairGraceMs');
+    await startAll();
+    await settleInBothZones();
+  });
 
-testAtNight('a lost node is replaced for both, and its zone gets both again', async () => {
-  await must(master, 'config', 'set', 'timing.repairGraceMs', '5000');
-  await cluster.signal(remote, 'SIGKILL');
-  await settle('the node is replaced', (nodes) => `${nodes}` === `${local}`);
-  await must(master, 'config', 'unset', 'timing.repairGraceMs');
-  await startAll();
-  await settleInBothZones();
-});
+  test('a new node in a further zone gets both', async () => {
+    cluster.start(newcomer);
+    const isSpread = (nodes: string[]) => nodes.includes(remote) && nodes.includes(newcomer);
+    await settle('each zone has one copy', (nodes) => nodes.length === 3 && isSpread(nodes));
+  });
 
-testAtNight('a new node in a further zone gets both', async () => {
-  cluster.start(newcomer);
-  const isSpread = (nodes: string[]) => nodes.includes(remote) && nodes.includes(newcomer);
-  await settle('each zone has one copy', (nodes) => nodes.length === 3 && isSpread(nodes));
-});
+  test('a changed rule moves both', async () => {
+    const rule = workers.flatMap((node) => ['--on', node]);
+    for (const twin of twins()) await must(master, 'pin', 'add', twin, ...rule);
+    await settle('the rule is met', (nodes) => `${nodes}` === `${workers}`);
+  });
 
-testAtNight('a changed rule moves both', async () => {
-  const rule = workers.flatMap((node) => ['--on', node]);
-  for (const twin of twins()) await must(master, 'pin', 'add', twin, ...rule);
-  await settle('the rule is met', (nodes) => `${nodes}` === `${workers}`);
-});
-
-testAtNight('a holder that leaves takes nothing of either', async () => {
-  await must(remote, 'leave', '--drain');
-  await writers.goOn();
-  await writers.stop();
-  const root = await rootOf('busy');
-  const paths = [...acknowledged, ...writers.acknowledged];
-  for (const node of workers.filter((one) => one !== remote)) {
-    expect(holdersOf(resting)).toContain(node);
-    const stored = new Set(blocksOf(root, [storeOf(node)])?.map(String));
-    for (const path of paths)
-      expect(stored.has(await cidOfFile(Buffer.from(path))), path).toBe(true);
-  }
-  expect((await s3(`GET ${paths[0]}`)).text).toBe(paths[0]);
-});
+  test('a holder that leaves takes nothing of either', async () => {
+    await must(remote, 'leave', '--drain');
+    await writers.goOn();
+    await writers.stop();
+    const root = await rootOf('busy');
+    const paths = [...acknowledged, ...writers.acknowledged];
+    for (const node of workers.filter((one) => one !== remote)) {
+      expect(holdersOf(resting)).toContain(node);
+      const stored = new Set(blocksOf(root, [storeOf(node)])?.map(String));
+      for (const path of paths)
+        expect(stored.has(await cidOfFile(Buffer.from(path))), path).toBe(true);
+    }
+    expect((await s3(`GET ${paths[0]}`)).text).toBe(paths[0]);
+  });
+}
