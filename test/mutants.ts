@@ -102,10 +102,16 @@ export const targets: readonly Target[] = [
     except: /results\.delete\(old\)/,
   },
   { file: 'src/fleet/filecoin/rules/chain-judge.ts', tests: [chains] },
-  ...['fetch-steps', 'branch', 'room', 'snapshot-copy'].map((name) => ({
+  ...['fetch-steps', 'branch', 'room'].map((name) => ({
     file: `src/fleet/filecoin/rules/${name}.ts`,
     tests: renewalTests('fetch-steps', 'renewal-rules'),
   })),
+  {
+    file: 'src/fleet/filecoin/rules/snapshot-copy.ts',
+    // A verified copy has its head and size, so this line only narrows their types.
+    except: /head === null/,
+    tests: renewalTests('fetch-steps', 'renewal-rules'),
+  },
   { file: 'src/fleet/filecoin/rules/switch-steps.ts', tests: renewalTests('switch-steps') },
   { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
   {

@@ -62,6 +62,9 @@ export function createWorld() {
     latest: 'a' as string,
     files: { a: whole('a') } as Record<string, string>,
     resumes: true,
+    ignoresIfRange: false,
+    /** The events that these actions end with, whatever the world holds. */
+    outcomes: {} as Partial<Record<FetchAction['type'], FetchEvent>>,
     isCompressed: false,
     isServerDown: false,
     isCancelled: false,
@@ -113,7 +116,8 @@ export function createWorld() {
     const file = world.files[url];
     if (file === undefined) return { type: 'declined', why: 'status 404' };
     const version = file.charAt(0);
-    const offset = world.resumes && action.version === version ? action.offset : 0;
+    const offset =
+      world.resumes && (world.ignoresIfRange || action.version === version) ? action.offset : 0;
     body = file.slice(offset);
     const isCompressed = offset === 0 && world.isCompressed;
     return { type: 'opened', url, offset, version, bytesTotal: file.length, isCompressed };
@@ -171,7 +175,9 @@ export function createWorld() {
       world.pausedMs += step.pauseMs;
       world.actions.push(action.type);
       world.onAction(action);
-      const event = world.isCancelled ? cancelled : perform(action);
+      const event = world.isCancelled
+        ? cancelled
+        : (world.outcomes[action.type] ?? perform(action));
       ok(new Set(world.download.replaceAll('!', '')).size < 2, 'two files are mixed');
       step = stepFetch(step, event, facts());
     }

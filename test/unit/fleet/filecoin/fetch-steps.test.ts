@@ -85,6 +85,21 @@ describe('from a URL', () => {
     expect(world.sentBy).toEqual({ server: snapshot === 'a' ? size : 2 * size });
   });
 
+  test('a file of another size has changed, even if its version is the same', () => {
+    const world = createWorld();
+    midway(world, () => Object.assign(world.files, { a: 'a'.repeat(size + 1) }));
+    expect(world.run(planOf())).toEqual(failed('has changed on the server'));
+  });
+
+  test("a server that ignores If-Range gets no other file's bytes appended", () => {
+    const world = worldWith({ ignoresIfRange: true });
+    midway(world, () => Object.assign(world, { isCancelled: true }));
+    world.run(planOf());
+    Object.assign(world, { isCancelled: false, files: { a: whole('b') } });
+    expect(world.run(planOf())).toMatchObject(switched);
+    expect(world.download).toBe(whole('b'));
+  });
+
   test('a download from another origin is not continued', () => {
     const world = createWorld();
     world.run(planOf());
@@ -118,6 +133,14 @@ describe('room', () => {
     const world = worldWith(more);
     expect(world.run(planOf())).toEqual(failed(why));
     expect(world.sentBy).toEqual({});
+  });
+
+  test("the operator's file is refused before its verification, unless a download makes room", () => {
+    const world = worldWith({ operatorsFile: whole('a'), diskBytes: 134 });
+    expect(world.run(planOf(fromFile))).toEqual(failed('reserve of 10 B, and 134 B are free'));
+    expect(world.actions).toEqual([]);
+    Object.assign(world, { diskBytes: 135, download: 'bbb' });
+    expect(world.run(planOf(fromFile))).toMatchObject(switched);
   });
 
   test("a member's file is refused before the first byte too", () => {
@@ -211,8 +234,14 @@ describe('checks', () => {
   test('a retry without force fetches anew what was doubted', () => {
     const world = worldWith({ files: { a: whole('fork') } });
     world.run(planOf());
-    world.files.a = whole('a');
+    Object.assign(world, { latest: 'b', files: { ...world.files, b: whole('b') } });
     expect(world.run(planOf())).toMatchObject(switched);
+  });
+
+  test('a verification whose process dies fails the renewal, and keeps the download', () => {
+    const world = worldWith({ outcomes: { verify: { type: 'broken', why: 'killed' } } });
+    expect(world.run(planOf())).toEqual(failed('killed'));
+    expect(world.download).toBe(whole('a'));
   });
 
   test('it waits for a synced node that is not as far as the snapshot yet', () => {
@@ -291,6 +320,13 @@ describe('from members', () => {
     world.onAction = () => Object.assign(world, { holders: isAway() ? {} : holders });
     expect(world.run(planOf())).toMatchObject(switched);
     expect(world.sentBy).toEqual({ m1: size });
+  });
+
+  test('a holder that offers its file but never sends it gives way to the server', () => {
+    const outcomes = { pull: { type: 'declined', why: 'no connection' } } as const;
+    const world = worldWith({ holders: { m1: { file: whole('a') } }, outcomes });
+    expect(world.run(planOf())).toMatchObject(switched);
+    expect(world.sentBy).toEqual({ server: size });
   });
 
   test("a member's damaged file is dropped for the origin's", () => {

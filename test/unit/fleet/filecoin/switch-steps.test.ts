@@ -143,6 +143,18 @@ test('a deletion of the old store that has begun is finished, even after a stop'
   expect(stepSwitch(state, facts).action).toEqual({ type: 'keep-new' });
 });
 
+test.for([
+  [false, false, 'an earlier crash', 'restart'],
+  [true, false, null, 'wait'],
+  [true, true, null, 'restart'],
+  [true, true, 'Lotus failed', 'go-back'],
+] as const)('a restart is asked for until the files move, or it fails: case %#', (one) => {
+  const [hasAskedRestart, takesRestart, alert, type] = one;
+  const state = { ...startSwitch({ height: 1, discardsOld: false }), hasAskedRestart };
+  const facts = { stage: 'ready', isWanted: true, takesRestart, alert } as SwitchFacts;
+  expect(stepSwitch(state, facts).action.type).toBe(type);
+});
+
 test('an obstacle on the way back is named beside the cause', () => {
   const facts = { stage: 'import', isWanted: true } as SwitchFacts;
   const { state } = giveUpSwitch(startSwitch({ height: 1, discardsOld: false }), facts, 'cause');
