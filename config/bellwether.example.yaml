@@ -1,6 +1,6 @@
 # Bellwether agent settings with their defaults; the commented daemon sections are examples.
 # Environment variables (BELLWETHER_HTTP_PORT, ...) and flags override this file.
-# See docs/configuration.md and docs/daemons.md.
+# See docs/configuration.md and docs/fleet.md.
 
 # role: worker            # master, worker, leecher or witness; must match the certificate
 # nodeId: host-name       # node name; default: from the certificate
@@ -146,7 +146,7 @@ tracing:
   endpoint: null # an OTLP/HTTP collector, such as http://127.0.0.1:4318; null: no traces
   sampleRatio: 1 # share of traces that are recorded
 
-# For `bellwether update`; see docs/updates.md. There is no default source.
+# For `bellwether update`; see docs/upgrade.md. There is no default source.
 update:
   # source: { git: https://git.example.org/bellwether.git, ref: stable } # a branch, tag or commit
   # source: { file: https://example.org/bellwether-0.7.0.tgz, sha256: HEX } # a URL or a path

@@ -47,7 +47,7 @@ function brokenLinks(pages: ReadonlyMap<string, Page>): string[] {
 test('every relative link and anchor resolves', () => {
   const paths = globSync(['*.md', 'docs/**/*.md', '{config,test}/{,*/}README.md'], { cwd: root });
   const read = (path: string): Page => parsePage(readFileSync(join(root, path), 'utf8'));
-  expect(paths).toContain('docs/glossary.md');
+  expect(paths).toContain('docs/concepts.md');
   expect(brokenLinks(new Map(paths.map((path) => [path, read(path)])))).toEqual([]);
 });
 

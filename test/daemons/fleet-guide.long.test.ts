@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeBinary } from '../e2e/program.ts';
 import { needs, withNetwork } from '../machine.ts';
-import { blocksOf, readPage } from '../manual/blocks.ts';
+import { blocksOf, readFleetGuide } from '../manual/blocks.ts';
 import { openTerminal } from '../manual/terminal.ts';
 import { daemonBinary } from './binaries.ts';
 
@@ -15,7 +15,7 @@ test('the guide leads to a private fleet with a follower, and replaces a machine
   await run(`mkdir programs; cp '${[nodeBinary(), ...daemons].join("' '")}' programs`);
   await run(`. '${join(import.meta.dirname, '../manual/machines.sh')}' m1 m2 w1 w2 w3 l1`);
 
-  const blocks = blocksOf(readPage('docs/fleet.md'));
+  const blocks = blocksOf(readFleetGuide());
   const at = blocks.findIndex(({ section }) => section === 'Replace a machine');
   await follow(blocks.slice(0, at));
   await run('power_off w1');

@@ -1,14 +1,18 @@
 import { expect, test } from 'vitest';
-import { blocksOf, missingLines, readPage } from './blocks.ts';
+import { blocksOf, missingLines, readFleetGuide, readPage } from './blocks.ts';
 
 const fenced = (language: string, text: string): string => `\`\`\`${language}\n${text}\n\`\`\`\n`;
 
-test.each(['README.md', 'docs/getting-started.md', 'docs/tasks.md', 'docs/fleet.md'])(
+test.each(['README.md', 'docs/getting-started.md', 'docs/tasks.md'])(
   'every block of %s is run or marked',
   (path) => {
     expect(blocksOf(readPage(path)).length).toBeGreaterThan(0);
   },
 );
+
+test('every block of the guide to a fleet is run or marked', () => {
+  expect(blocksOf(readFleetGuide()).length).toBeGreaterThan(0);
+});
 
 test('a block is read with its heading, mark and output, also inside a list', () => {
   const listed = `<!-- repeat -->\n${fenced('sh', 'date')}${fenced('text', 'today')}`;

@@ -17,6 +17,10 @@ export interface Block {
 export const readPage = (path: string): string =>
   readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
+/** The guide with which `docs/fleet.md` begins. The reference that follows it is not run. */
+export const readFleetGuide = (): string =>
+  readPage('docs/fleet.md').replace(/^## Managed daemons$[\s\S]*/m, '');
+
 /** Throws for a block that is neither run, nor marked, nor the output of one that is run. */
 export function blocksOf(markdown: string): Block[] {
   const tokens: Token[] = [];

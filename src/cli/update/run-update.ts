@@ -184,7 +184,7 @@ export async function runUpdate(options: UpdateOptions, io: Io) {
     throw new ExitError(
       'usage',
       'update.source is not set, and there is no default. Set {git: URL, ref: REF} or ' +
-        "{file: URL_OR_PATH, sha256: HEX} in the agent's configuration file; see docs/updates.md",
+        "{file: URL_OR_PATH, sha256: HEX} in the agent's configuration file; see docs/upgrade.md",
     );
   const running = await runningIn(data);
   // Git and npm must not depend on the caller's folder, which this user may not even read.
