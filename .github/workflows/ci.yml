@@ -8,7 +8,27 @@ permissions:
   contents: read
 
 jobs:
+  # Divides the gate's stages between two jobs.
+  plan:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    container: node:24-bookworm
+    outputs:
+      jobs: ${{ steps.jobs.outputs.list }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: jobs
+        run: |
+          list=$(node .github/jobs.ts gate)
+          echo "list=$list" >>"$GITHUB_OUTPUT"
+
   gate:
+    name: gate (${{ matrix.job.name }})
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        job: ${{ fromJSON(needs.plan.outputs.jobs) }}
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # The tests need root on Debian, for namespaces, packet filters and disk images.
@@ -33,4 +53,33 @@ jobs:
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
           key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
-      - run: .ci/run
+      - run: ${{ matrix.job.command }}
+
+  # Builds both images from a bare checkout, as a user does.
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker build --tag bellwether .
+      - run: docker run --rm bellwether --version
+      - run: docker build --target daemons --tag bellwether:daemons .
+      - run: docker run --rm --entrypoint ipfs bellwether:daemons version
+
+  # Starts the Compose cluster, and kills and cuts off its leaders (scripts/testbed-check).
+  testbed:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    # The check starts a Docker engine of its own. That engine needs the host's cgroups, and a folder
+    # that is not on an overlay file system.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init --cgroupns=host
+      volumes:
+        - /var/tmp
+    env:
+      CI: 'true'
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/long testbed

@@ -24,13 +24,13 @@ jobs:
       - if: ${{ !cancelled() }}
         run: node scripts/checks/node-security.mjs
 
-  # Builds the programs that the stages share, and names the stages.
+  # Builds the programs that the stages share, and lists the jobs.
   programs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container: node:24-bookworm
     outputs:
-      stages: ${{ steps.stages.outputs.names }}
+      jobs: ${{ steps.jobs.outputs.list }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -50,18 +50,20 @@ jobs:
       - run: scripts/install-daemons --no-path
       - run: node test/upgrade/build-releases.ts
       - run: scripts/build-test-lotus
-      - id: stages
+      - id: jobs
         run: |
-          names=$(.ci/long --list | sed -n 's/^Without arguments: //p')
-          echo "names=$(node -p 'JSON.stringify(process.argv.slice(1))' $names)" >>"$GITHUB_OUTPUT"
+          list=$(node .github/jobs.ts nightly)
+          echo "list=$list" >>"$GITHUB_OUTPUT"
 
-  # Each stage is a job, since together they take longer than a job may run.
+  # Each stage is a job, and the mutants are several, since together they take longer than a job
+  # may run.
   long:
+    name: ${{ matrix.job.name }}
     needs: programs
     strategy:
       fail-fast: false
       matrix:
-        stage: ${{ fromJSON(needs.programs.outputs.stages) }}
+        job: ${{ fromJSON(needs.programs.outputs.jobs) }}
     runs-on: ubuntu-latest
     timeout-minutes: 180
     # The tests need root on Debian, for namespaces, packet filters and disk images.
@@ -85,6 +87,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - if: matrix.stage == 'opensearch'
+      - if: matrix.job.name == 'opensearch'
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends maven
-      - run: .ci/long ${{ matrix.stage }}
+      - run: ${{ matrix.job.command }}
