@@ -7,7 +7,7 @@ import { errorText } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import { type DaemonView, presentFailureOf, waitingOf } from '../daemons/api.ts';
 import { isRenewing } from '../daemons/readiness.ts';
-import { isDown } from '../monitoring/rules/incidents.ts';
+import { isDown } from '../monitoring/rules/situation.ts';
 import { renewalText } from '../wording/chain-text.ts';
 import { daemonCauseText } from '../wording/daemon-text.ts';
 import type { MemberRow } from './status-document.ts';

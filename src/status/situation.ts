@@ -3,7 +3,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Alert } from '../monitoring/api.ts';
 import { type FullStores, fullStoresAfter } from '../monitoring/rules/full-stores.ts';
-import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/incidents.ts';
+import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/situation.ts';
 import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';

@@ -4,7 +4,7 @@
  * that did not fit are deleted. While a member hears no leader, its room is not known.
  */
 import type { Ms } from '../../base/brand.ts';
-import { isDown, type MemberSituation, type Situation } from './incidents.ts';
+import { isDown, type MemberSituation, type Situation } from './situation.ts';
 
 /** A store with less room cannot take a block of the usual size. */
 const roomBytesMin = 1024 * 1024;

@@ -2,7 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { DaemonView } from '../../../src/daemons/api.ts';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import {
   askFleet,
   type MemberDaemons,

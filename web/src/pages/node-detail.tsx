@@ -1,6 +1,6 @@
 /** One member: its score with the reasons, its machine, its history, and what can be done to it. */
 import type { VNode } from 'preact';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { daemonTitle } from '../../../src/wording/daemon-text.ts';

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { NodeUsage } from '../../../src/client/generated/types.ts';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { rebalanceText } from '../../../src/wording/rebalance-text.ts';
 import { count, duration, plural, size, unknown } from '../format.ts';

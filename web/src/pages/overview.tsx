@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { spanOf } from '../../../src/base/words.ts';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { ruleTitle } from '../../../src/wording/alert-text.ts';
 import { alertText, notableEvents } from '../../../src/wording/event-text.ts';

@@ -1,7 +1,7 @@
 /** What every page is given. */
 
 import type { Usage } from '../../../src/client/generated/types.ts';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { degradedReasonText } from '../../../src/wording/health-text.ts';
 import { type Live, useLive } from '../live.ts';

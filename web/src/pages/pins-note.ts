@@ -1,6 +1,6 @@
 /** The Overview's note on copies. It is green only if no incident says that copies are missing. */
 
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { isDown } from '../../../src/monitoring/rules/situation.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { count } from '../format.ts';
 

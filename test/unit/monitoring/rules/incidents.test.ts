@@ -1,12 +1,12 @@
 /** The sentences for each kind of incident, and that they agree with the planner's rules. */
 import { expect, test } from 'vitest';
 import { fullStoresAfter } from '../../../../src/monitoring/rules/full-stores.ts';
-import {
-  type CopyOutlook,
-  incidentsOf,
-  type MemberSituation,
-  type Situation,
-} from '../../../../src/monitoring/rules/incidents.ts';
+import { incidentsOf } from '../../../../src/monitoring/rules/incidents.ts';
+import type {
+  CopyOutlook,
+  MemberSituation,
+  Situation,
+} from '../../../../src/monitoring/rules/situation.ts';
 
 const minutes = (count: number): number => count * 60_000;
 const down = { state: 'failed', lastSeenMs: minutes(4.2), canVote: false } as const;
