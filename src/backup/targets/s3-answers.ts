@@ -1,5 +1,6 @@
 /** Reads the answers of an S3 server, and decides which of its errors are transient. */
 import { AgentError, type ErrorCode } from '../../base/error.ts';
+import { childrenNamed, parseXml, type XmlElement } from '../../wire/xml.ts';
 
 /** The server itself has answered, and the same request may succeed later. */
 export class TransientError extends AgentError {
@@ -8,24 +9,19 @@ export class TransientError extends AgentError {
   }
 }
 
-const entities: Readonly<Record<string, string>> = {
-  amp: '&',
-  lt: '<',
-  gt: '>',
-  quot: '"',
-  apos: "'",
-};
-
-/** The text of the first element with this name, or null. */
-export function xmlText(xml: string, name: string): string | null {
-  const [, text] = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml) ?? [];
-  const decoded = text?.replace(/&(#x?)?(\w+);/g, (all, kind: string | undefined, word: string) =>
-    kind
-      ? String.fromCodePoint(Number.parseInt(word, kind === '#' ? 10 : 16))
-      : (entities[word] ?? all),
-  );
-  return decoded ?? null;
+/** Returns null for a body that is no whole XML document, such as a proxy's page. */
+export function documentOf(body: string): XmlElement | null {
+  try {
+    return parseXml(Buffer.from(body), (why) => new SyntaxError(why));
+  } catch (thrown) {
+    if (thrown instanceof SyntaxError) return null;
+    throw thrown;
+  }
 }
+
+/** The text of the first child with this name, or null. */
+export const childText = (parent: XmlElement, name: string): string | null =>
+  childrenNamed(parent, name)[0]?.text ?? null;
 
 export interface Refusal {
   readonly status: number;
@@ -33,11 +29,17 @@ export interface Refusal {
   readonly message: string;
 }
 
-export const refusalOf = (status: number, xml: string): Refusal => ({
-  status,
-  code: xmlText(xml, 'Code') ?? '',
-  message: (xmlText(xml, 'Message') ?? '').slice(0, 300).replace(/\.$/, ''),
-});
+export function refusalOf(status: number, body: string): Refusal {
+  const root = documentOf(body);
+  if (root === null) return { status, code: '', message: '' };
+  // Some servers wrap the element `Error` in another.
+  const [error = root] = childrenNamed(root, 'Error');
+  return {
+    status,
+    code: childText(error, 'Code') ?? '',
+    message: (childText(error, 'Message') ?? '').slice(0, 300).replace(/\.$/, ''),
+  };
+}
 
 /** Alibaba and Tencent, among others, take a bucket only in the host name. */
 export const wantsBucketInHost = ({ code, message }: Refusal): boolean =>

@@ -6,9 +6,10 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { childrenNamed, type XmlElement } from '../../wire/xml.ts';
 import { withRetries } from '../retry.ts';
 import { ArchivedError, type Removal, type Target, type TargetFile, type Throttle } from './api.ts';
-import { errorOf, refusalOf, TransientError, xmlText } from './s3-answers.ts';
+import { childText, documentOf, errorOf, refusalOf, TransientError } from './s3-answers.ts';
 import { createS3Requests, type Env, type S3Request } from './s3-requests.ts';
 
 /** Until the server has answered, if only with a 503, its address may be wrong. */
@@ -28,6 +29,16 @@ function parseS3Url(url: string): { readonly bucket: string; readonly prefix: st
     'bad-request',
     'an S3 target is s3://BUCKET/PREFIX, without a login; the server goes into AWS_ENDPOINT_URL',
   );
+}
+
+function fileOf(item: XmlElement, prefix: string): TargetFile {
+  const writtenAtMs = Date.parse(childText(item, 'LastModified') ?? '');
+  return {
+    path: (childText(item, 'Key') ?? '').slice(prefix.length),
+    bytes: Number(childText(item, 'Size')),
+    ...(writtenAtMs > 0 && { writtenAtMs }),
+    ...(archiveClass.test(childText(item, 'StorageClass') ?? '') && { isArchived: true }),
+  };
 }
 
 const isMissing = (thrown: unknown): boolean =>
@@ -78,6 +89,7 @@ export function createS3Target(
   async function change(request: S3Request): Promise<Readonly<Record<string, unknown>>> {
     const { statusCode, headers, body } = await requests.send(request);
     const xml = await body.text();
+    // An error counts even if its document is cut off, and so can't be parsed.
     if (/<Error[ >]/.test(xml)) throw errorOf(refusalOf(statusCode, xml), shown);
     return headers;
   }
@@ -85,22 +97,14 @@ export function createS3Target(
   async function page(after: string | null): Promise<{ files: TargetFile[]; next: string | null }> {
     const query = { 'list-type': '2', prefix, ...(after && { 'continuation-token': after }) };
     const xml = await (await requests.send({ method: 'GET', key: '', query })).body.text();
+    const listing = documentOf(xml);
     // A listing that is cut off must not pass for a short one.
-    if (!xml.includes('</ListBucketResult>'))
+    if (listing?.name !== 'ListBucketResult')
       throw new AgentError('unavailable', `${requests.origin} gives no S3 listing of ${shown}`);
-    const files = [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].map(
-      ([, item = '']): TargetFile => {
-        const writtenAtMs = Date.parse(xmlText(item, 'LastModified') ?? '');
-        return {
-          path: (xmlText(item, 'Key') ?? '').slice(prefix.length),
-          bytes: Number(xmlText(item, 'Size')),
-          ...(writtenAtMs > 0 && { writtenAtMs }),
-          ...(archiveClass.test(xmlText(item, 'StorageClass') ?? '') && { isArchived: true }),
-        };
-      },
-    );
-    const isTruncated = xmlText(xml, 'IsTruncated')?.trim().toLowerCase();
-    const next = isTruncated === 'false' ? null : xmlText(xml, 'NextContinuationToken') || null;
+    const files = childrenNamed(listing, 'Contents').map((item) => fileOf(item, prefix));
+    const isTruncated = childText(listing, 'IsTruncated')?.trim().toLowerCase();
+    const token = childText(listing, 'NextContinuationToken') || null;
+    const next = isTruncated === 'false' ? null : token;
     if (next === null ? isTruncated === 'true' : next === after)
       throw new AgentError(
         'bad-request',

@@ -3,12 +3,13 @@
  * the policy.
  */
 import type { NameRecord } from '../../catalog/names.ts';
+import { childrenNamed, type XmlElement } from '../../wire/xml.ts';
 import { allowsAnonymous } from '../access.ts';
 import { S3Error } from '../error.ts';
 import { noKey } from '../rules.ts';
 import { type Call, type Handler, owner, xmlAnswer } from './call.ts';
 import { checkVersionId } from './object-reads.ts';
-import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { malformedXml, readXml, textOf } from './xml-reader.ts';
 import type { XmlFields } from './xml-writer.ts';
 
 const allUsers = 'http://acs.amazonaws.com/groups/global/AllUsers';

@@ -1,11 +1,12 @@
 /** A bucket's CORS rules: the operations that store them, and the headers that they give. */
 import { localRead } from '../../pins/api.ts';
 import type { CorsRule } from '../../wire/cors-rules.ts';
+import { childrenNamed, type XmlElement } from '../../wire/xml.ts';
 import type { Buckets } from '../buckets.ts';
 import { S3Error } from '../error.ts';
 import { type Handler, noContent, xmlAnswer } from './call.ts';
 import type { S3Request } from './request.ts';
-import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { malformedXml, readXml, textOf } from './xml-reader.ts';
 
 const rulesMax = 100;
 const xmlBytesMax = 64 * 1024;

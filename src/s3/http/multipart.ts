@@ -2,6 +2,7 @@
 import type { PartRow, UploadRow } from '../../catalog/upload-rows.ts';
 import type { Span } from '../../content/api.ts';
 import { type Checksum, checksumAlgorithms } from '../../wire/object-info.ts';
+import { childrenNamed, type XmlElement } from '../../wire/xml.ts';
 import { S3Error } from '../error.ts';
 import { checkBodyBytes, type ListedPart, partsMax, totalBytesOf } from '../rules.ts';
 import type { OpenUpload, UploadName } from '../uploads.ts';
@@ -24,7 +25,7 @@ import { lengthOfBody } from './object-writes.ts';
 import { digesting } from './payload.ts';
 import { numberIn, objectUrlOf } from './request.ts';
 import { tagsIn, withTags } from './tagging.ts';
-import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { malformedXml, readXml, textOf } from './xml-reader.ts';
 
 const listedMax = 1000;
 const completionBytesMax = 4 * 1024 * 1024;

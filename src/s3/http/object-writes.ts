@@ -2,6 +2,7 @@
 import { folderEtag } from '../../content/formats/objects/info-field.ts';
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import type { Checksum } from '../../wire/object-info.ts';
+import { childrenNamed, type XmlElement } from '../../wire/xml.ts';
 import { S3Error } from '../error.ts';
 import { checkBodyBytes, folderWithBytes } from '../rules.ts';
 import { type Call, dateOf, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
@@ -10,7 +11,7 @@ import { isFailedCondition, writeConditionsOf } from './conditions.ts';
 import { checkVersionId, copySourceOf, givenHeadersOf, storedHeadersIn } from './object-reads.ts';
 import { digesting, type Payload } from './payload.ts';
 import { tagsIn, tagsOf, withTags } from './tagging.ts';
-import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { malformedXml, readXml, textOf } from './xml-reader.ts';
 
 const deletedMax = 1000;
 const deleteXmlBytesMax = 4 * 1024 * 1024;

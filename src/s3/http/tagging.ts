@@ -1,12 +1,13 @@
 /** The tags of objects. They are passed and stored as a URL's query, sorted by their keys. */
 import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
 import { type StoredHeaders, tagsHeader } from '../../wire/object-info.ts';
+import type { XmlElement } from '../../wire/xml.ts';
 import { S3Error } from '../error.ts';
 import { type Call, dateOf, type Handler, noContent, xmlAnswer } from './call.ts';
 import { isFailedCondition } from './conditions.ts';
 import { checkVersionId, existingObject, storedHeadersIn } from './object-reads.ts';
 import type { S3Request } from './request.ts';
-import { malformedXml, readXml, smallXmlOf, textOf, type XmlElement } from './xml-reader.ts';
+import { malformedXml, readXml, smallXmlOf, textOf } from './xml-reader.ts';
 
 const tagsMax = 10;
 /** In units of UTF-16, as AWS counts. */

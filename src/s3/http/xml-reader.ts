@@ -1,38 +1,11 @@
-/**
- * Reads the XML of a request, within limits and without blocking the event loop. The parser is
- * strict, because a broken document must not name another key.
- */
-import { isUtf8 } from 'node:buffer';
-import { SaxesParser } from 'saxes';
+/** Reads the XML of a request, within limits and without blocking the event loop. */
 import { createPace } from '../../content/formats/pace.ts';
+import { childrenNamed, parseXml, parseXmlInSteps, type XmlElement } from '../../wire/xml.ts';
 import { S3Error } from '../error.ts';
 import type { Payload } from './payload.ts';
 
-const depthMax = 8;
-const elementsMax = 100_000;
-const attributesMax = 100_000;
-const sliceCharacters = 32 * 1024;
-const reasonCharactersMax = 100;
-const controlsMax = 100_000;
-/**
- * XML forbids most control characters, and reads a carriage return as a line feed. But a key may
- * have them, and clients send them raw or as references. So in a text they bypass the parser.
- */
-const controlForm =
-  /[^\t\n -\ufffd]|&#(0{0,6}(?:[12]?\d|3[01]|6553[45])|x0{0,5}(?:1?[\da-f]|fff[ef]));/gi;
-
-export interface XmlElement {
-  /** Without its namespace prefix. */
-  readonly name: string;
-  readonly children: XmlElement[];
-  text: string;
-}
-
 export const malformedXml = (why: string): S3Error =>
   new S3Error('MalformedXML', `the XML is not valid: ${why}`);
-
-export const childrenNamed = ({ children }: XmlElement, name: string): XmlElement[] =>
-  children.filter((child) => child.name === name);
 
 export function textOf(parent: XmlElement, name: string): string | undefined {
   const [only, further] = childrenNamed(parent, name);
@@ -40,108 +13,14 @@ export function textOf(parent: XmlElement, name: string): string | undefined {
   throw malformedXml(`${parent.name} takes one ${name}, with text`);
 }
 
-function checkLimit(count: number, max: number, what: string): void {
-  if (count > max) throw malformedXml(`it has more than ${max} ${what}`);
-}
-
-/** Yields after each slice of the document. */
-function* parse(body: Buffer, rootName: string): Generator<void, XmlElement> {
-  if (!isUtf8(body)) throw malformedXml('it is not UTF-8');
-  // XML 1.1 would read further characters of a key as line feeds.
-  const parser = new SaxesParser({
-    position: false,
-    defaultXMLVersion: '1.0',
-    forceXMLVersion: true,
-  });
-  const top: XmlElement = { name: '', children: [], text: '' };
-  const open = [top];
-  let elements = 0;
-  let attributes = 0;
-  let controls = 0;
-  /** Whether the parser is inside an element, and outside any tag, comment or CDATA section. */
-  let isInText = false;
-
-  function addText(text: string): void {
-    const element = open.at(-1) ?? top;
-    element.text += text;
-  }
-
-  function endMarkup(): void {
-    isInText = open.length > 1;
-  }
-
-  parser.on('opentag', ({ name }) => {
-    elements += 1;
-    checkLimit(open.length, depthMax, 'levels');
-    checkLimit(elements, elementsMax, 'elements');
-    const element = { name: name.slice(name.indexOf(':') + 1), children: [], text: '' };
-    open.at(-1)?.children.push(element);
-    open.push(element);
-    endMarkup();
-  });
-  parser.on('attribute', () => {
-    attributes += 1;
-    checkLimit(attributes, attributesMax, 'attributes');
-  });
-  parser.on('closetag', () => {
-    open.pop();
-    endMarkup();
-  });
-  parser.on('text', addText);
-  parser.on('cdata', (text) => {
-    addText(text);
-    endMarkup();
-  });
-  parser.on('comment', endMarkup);
-  parser.on('processinginstruction', endMarkup);
-  parser.on('doctype', () => {
-    throw malformedXml('it takes no document type and no entities');
-  });
-  parser.on('error', ({ message }) => {
-    throw malformedXml(message.slice(0, reasonCharactersMax).replace(/\.$/, ''));
-  });
-
-  function* write(text: string): Generator<void> {
-    for (let at = 0; at < text.length; at += sliceCharacters) {
-      const slice = text.slice(at, at + sliceCharacters);
-      const markupAt = slice.lastIndexOf('<');
-      if (markupAt >= 0) {
-        parser.write(slice.slice(0, markupAt));
-        isInText = false;
-      }
-      parser.write(slice.slice(Math.max(markupAt, 0)));
-      yield;
-    }
-  }
-
-  // A template often leaves a line break before the XML declaration.
-  const source = body.toString().trim();
-  let written = 0;
-  for (const { 0: control, 1: reference, index } of source.matchAll(controlForm)) {
-    controls += 1;
-    checkLimit(controls, controlsMax, 'control characters');
-    yield* write(source.slice(written, index));
-    written = index;
-    if (!isInText) continue;
-    // The empty comment makes the parser report the text before this character.
-    yield* write('<!---->');
-    addText(reference === undefined ? control : String.fromCharCode(Number(`0${reference}`)));
-    written += control.length;
-  }
-  yield* write(source.slice(written));
-  parser.close();
-  const [root] = top.children;
-  if (root?.name === rootName) return root;
-  throw malformedXml(`its element must be ${rootName}`);
+function checkedRoot(element: XmlElement, name: string): XmlElement {
+  if (element.name === name) return element;
+  throw malformedXml(`its element must be ${name}`);
 }
 
 /** Blocks the event loop, so the caller must limit the size. */
-export function smallXmlOf(body: Uint8Array, root: string): XmlElement {
-  for (const steps = parse(Buffer.from(body), root); ; ) {
-    const step = steps.next();
-    if (step.done) return step.value;
-  }
-}
+export const smallXmlOf = (body: Uint8Array, root: string): XmlElement =>
+  checkedRoot(parseXml(Buffer.from(body), malformedXml), root);
 
 /** Returns null for an empty body. */
 export async function readXml(
@@ -161,8 +40,8 @@ export async function readXml(
   }
   if (bytes === 0) return null;
   const pace = createPace();
-  for (const steps = parse(Buffer.concat(pieces), root); ; await pace()) {
+  for (const steps = parseXmlInSteps(Buffer.concat(pieces), malformedXml); ; await pace()) {
     const step = steps.next();
-    if (step.done) return step.value;
+    if (step.done) return checkedRoot(step.value, root);
   }
 }

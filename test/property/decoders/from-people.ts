@@ -33,7 +33,7 @@ import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeChunks } from '../../../src/s3/http/chunked-body.ts';
 import { withFormBody } from '../../../src/s3/http/form-body.ts';
 import { readFormPolicy } from '../../../src/s3/http/form-policy.ts';
-import { readXml } from '../../../src/s3/http/xml-reader.ts';
+import { malformedXml, readXml } from '../../../src/s3/http/xml-reader.ts';
 import { readBucketPolicy } from '../../../src/s3/policy-document.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
@@ -42,6 +42,7 @@ import { detectMediaType } from '../../../src/search/extract/media-type.ts';
 import { linkTarget } from '../../../src/search/plan/links.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
 import { parseNetworkKey } from '../../../src/wire/network-key.ts';
+import { parseXml } from '../../../src/wire/xml.ts';
 import { createTestAgent, token } from '../../unit/http/test-agent.ts';
 import type { Decode, Decoders } from './decoder.ts';
 
@@ -129,6 +130,7 @@ export const fromPeople: Decoders = {
   decodeEntryNode,
   decodeChunks: asBody((content) => Array.fromAsync(decodeChunks(content, null, new Map()))),
   readXml: asBody((content) => readXml({ open: () => ({ content }) } as never, 'Delete', 2 ** 22)),
+  parseXml: (bytes) => parseXml(Buffer.from(bytes), malformedXml),
   readFormPolicy: asText(readFormPolicy),
   readBucketPolicy: asText((text) => readBucketPolicy('b', text)),
   readForm: asBody((body) =>

@@ -33,6 +33,36 @@ test('a listing follows its pages', async () => {
   ]);
 });
 
+test('a listing may have attributes, comments, CDATA and control characters in its keys', async () => {
+  const keys = ['<![CDATA[a&b/<x>]]>', 'a&amp;b/&#1;y', 'a&amp;b/<!-- note -->z'];
+  const items = keys.map((key) => `<Contents id="1"><Key>${key}</Key><Size>3</Size></Contents>`);
+  const root = 'ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"';
+  const target = await targetOn((_, response) =>
+    response.end(`<?xml version="1.0"?>\n<${root}>${items.join('')}</ListBucketResult>`),
+  );
+  const paths = (await Array.fromAsync(target.list())).map(({ path }) => path);
+  expect(paths).toEqual(['<x>', '\u0001y', 'z']);
+});
+
+test.each([
+  ['is cut off', '<ListBucketResult><Contents><Key>a&amp;b/x</Key></Contents>'],
+  ['has an unclosed item', '<ListBucketResult><Contents><Key>a&amp;b/x</Key></ListBucketResult>'],
+  ['is a web page', '<html><body>Sign in</body></html>'],
+  ['is empty', ''],
+])('a listing that %s is an error, and not a shorter listing', async (_, body) => {
+  const target = await targetOn((_, response) => response.end(body));
+  await expect(Array.fromAsync(target.list())).rejects.toThrow('gives no S3 listing');
+});
+
+test.each([
+  [403, '<html><p>Denied<br></html>', 'answers 403;'],
+  [404, '<Response><Error><Code>NoSuchBucket</Code></Error></Response>', 'create the bucket'],
+  [200, '<Error><Code>InternalE', 'answers 200'],
+])('a write that gets status %i with the body %s fails', async (status, body, text) => {
+  const target = await targetOn((_, response) => response.writeHead(status).end(body));
+  await expect(target.put('x', () => [Buffer.from('abc')])).rejects.toThrow(text);
+});
+
 test('a write is retried, and a read resumes where it broke off', async () => {
   const bodies: string[] = [];
   const target = await targetOn(async (request, response) => {
