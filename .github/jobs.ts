@@ -31,7 +31,7 @@ export function gateJobs(): Job[] {
 /** The stage `mutants`, in parts that keep the mutants of each file together. */
 function mutantJobs(): Job[] {
   const list = outputOf(process.execPath, 'scripts/mutate.mjs', '--list');
-  const fileOfEach = list.match(/(?<=^\d+ )[^:]+/gm) ?? [];
+  const fileOfEach: readonly string[] = list.match(/(?<=^\d+ )[^:]+/gm) ?? [];
   const partOf = (file: string): number => Math.floor(fileOfEach.indexOf(file) / mutantsPerJob);
   return [...Map.groupBy(new Set(fileOfEach), partOf).values()].map((files, at) => ({
     name: `mutants ${at + 1}`,
