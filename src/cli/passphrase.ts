@@ -15,6 +15,11 @@ import { askUnseen } from './prompt.ts';
 const bytesMin = 8;
 const bytesMax = 64 * 1024;
 
+export interface PassphraseOptions {
+  readonly keyFile?: string;
+  readonly askPassphrase?: boolean;
+}
+
 export const withPassphraseOptions = (command: Command, purpose: string): Command =>
   command
     .option('--key-file <file>', `${purpose} with this file's passphrase or random bytes`)
@@ -117,14 +122,14 @@ async function ask(io: Io, isNew: boolean): Promise<Buffer> {
 
 /** undefined if the options give none. A new one is typed twice, and has a minimum length. */
 export async function passphraseOf(
-  { keyFile, askPassphrase }: Readonly<Record<string, unknown>>,
+  { keyFile, askPassphrase }: PassphraseOptions,
   io: Io,
   { isNew }: { readonly isNew: boolean },
 ): Promise<Uint8Array | undefined> {
   if (keyFile === undefined && askPassphrase !== true) return undefined;
   // The path is not quoted: the user may have given the passphrase in its place.
   const passphrase = normalised(
-    typeof keyFile === 'string'
+    keyFile !== undefined
       ? await readAll(createReadStream(keyFile), 'the file of --key-file')
       : await ask(io, isNew),
   );

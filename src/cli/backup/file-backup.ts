@@ -6,6 +6,7 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { present } from '../../base/assert.ts';
 import { listOf, plural } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import type { Secrets } from '../../operations/recovery/name-keys.ts';
@@ -13,7 +14,7 @@ import type {
   BackupInfo,
   ReadBackup,
   Restored,
-  RestoreOptions,
+  RestoreOptions as RestoreRequest,
 } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { seedInBackup } from '../../wire/s3-key.ts';
@@ -26,6 +27,7 @@ import type { Io } from '../io.ts';
 import { passphraseOf, spellingsOf, withSpellings } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
 import { clean } from '../table.ts';
+import type { BackupOptions, RestoreOptions } from './options.ts';
 
 const publicShownMax = 100;
 
@@ -95,8 +97,6 @@ function backupText(facts: BackupInfo): string {
     `${blocks}\n${missingText(facts)}${whole}${warning}`
   );
 }
-
-export type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
 
 /** The path to write to. It must be a regular file or absent, since the backup replaces it. */
 function targetOf(file: string): string {
@@ -180,10 +180,10 @@ async function secretsOf(client: Client): Promise<Secrets> {
 
 export async function download(
   client: Client,
-  options: Options,
+  options: BackupOptions,
   passphrase: Uint8Array | undefined,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const query = { blocks: options.withBlocks === true || undefined };
+  const query = { blocks: options.withBlocks };
   if (passphrase === undefined) return (await client.getBackup(query)).body;
   const { withSealedKeys } = await import('../../operations/recovery/name-keys.ts');
   const secrets = await secretsOf(client);
@@ -191,7 +191,7 @@ export async function download(
   return secrets.size === 0 ? body : withSealedKeys(body, secrets, passphrase);
 }
 
-export async function makeBackup(file: string, options: Options, io: Io) {
+export async function makeBackup(file: string, options: BackupOptions, io: Io) {
   const path = targetOf(file);
   const given = await passphraseOf(options, io, { isNew: true });
   const passphrase = given && spellingsOf(given)[0];
@@ -218,7 +218,7 @@ export async function makeBackup(file: string, options: Options, io: Io) {
   );
 }
 
-export async function verify(file: string, options: Options, io: Io) {
+export async function verify(file: string, options: BackupOptions, io: Io) {
   const passphrase = await passphraseOf(options, io, { isNew: false });
   const { verifyBackup } = await loadRestore();
   const facts = await withSpellings(passphrase, (spelling) =>
@@ -283,14 +283,14 @@ function rulesText({ pins, nodes }: Restored['absentInRules']): string {
 
 export async function restore(
   file: string,
-  options: Options,
-  sources: Pick<RestoreOptions, 'passphrase' | 'otherBlocks' | 'otherSecrets'>,
+  options: RestoreOptions,
+  sources: Pick<RestoreRequest, 'passphrase' | 'otherBlocks' | 'otherSecrets'>,
 ) {
   const { restoreBackup } = await loadRestore();
   const made = await restoreBackup({
     file: resolve(file),
-    data: String(options.data),
-    name: typeof options.name === 'string' ? options.name : null,
+    data: present(options.data, 'the option --data'),
+    name: options.name ?? null,
     withBlocks: options.blocks !== false,
     ...sources,
     wallMs: Date.now(),

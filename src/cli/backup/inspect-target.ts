@@ -1,4 +1,5 @@
 /** `backup ls` and `backup verify` on a target. They need no agent. */
+
 import { readHistory } from '../../backup/history.ts';
 import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
 import { failsRestore } from '../../backup/shortfalls.ts';
@@ -15,14 +16,14 @@ import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
+import type { BackupOptions } from './options.ts';
 import { shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { damageText, doubtText, passedOverText, reportDamage } from './target-contents.ts';
 import { incompleteText, type Unlocked, withRepository } from './target-options.ts';
 
 const pinsShownMax = 20;
 
-const forecastText = ({ shortfalls }: TargetReport, options: Options): string =>
+const forecastText = ({ shortfalls }: TargetReport, options: BackupOptions): string =>
   shortfallsText(shortfalls?.filter(failsRestore) ?? [], options, 'If the cluster loses them');
 
 function stateText({ snapshot, isIntact }: CheckedSnapshot): string {
@@ -35,7 +36,7 @@ function stateText({ snapshot, isIntact }: CheckedSnapshot): string {
 
 async function list(
   { repository, workspace }: Unlocked,
-  options: Options,
+  options: BackupOptions,
   io: Io,
 ): Promise<Outcome> {
   const history = await readHistory(repository, workspace.folder);
@@ -104,7 +105,7 @@ function summaryOf(
 
 async function verify(
   { repository, workspace, passphrase }: Unlocked,
-  options: Options,
+  options: BackupOptions,
   io: Io,
 ): Promise<Outcome> {
   const { generations, target } = repository;
@@ -148,8 +149,8 @@ async function verify(
 }
 
 const onTarget =
-  (work: (unlocked: Unlocked, options: Options, io: Io) => Promise<Outcome>) =>
-  (options: Options, io: Io): Promise<Outcome> =>
+  (work: (unlocked: Unlocked, options: BackupOptions, io: Io) => Promise<Outcome>) =>
+  (options: BackupOptions, io: Io): Promise<Outcome> =>
     withRepository(options, io, (unlocked) => work(unlocked, options, io));
 
 export const inspections = { ls: onTarget(list), verify: onTarget(verify) };

@@ -1,4 +1,5 @@
 /** `backup ls SNAPSHOT` and `backup ls @NAME/path`. They need no agent, but ask one that runs. */
+
 import { readHistory } from '../../backup/history.ts';
 import { changesOfPath } from '../../backup/path-history.ts';
 import { readList } from '../../backup/snapshot-files.ts';
@@ -12,7 +13,7 @@ import { isPackPin } from '../../wire/pin-kind.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { tableOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
+import type { BackupOptions } from './options.ts';
 import { disputeOf, scopeOf } from './target-contents.ts';
 import { namesIn, withRepository } from './target-options.ts';
 
@@ -61,7 +62,7 @@ async function listChanges(contents: Contents, text: string): Promise<Outcome> {
   };
 }
 
-export const listContents = (what: string, options: Options, io: Io): Promise<Outcome> =>
+export const listContents = (what: string, options: BackupOptions, io: Io): Promise<Outcome> =>
   withRepository(options, io, async ({ repository, workspace }) =>
     withContents(await readHistory(repository, workspace.folder), workspace, async (contents) => {
       if (!what.startsWith('@')) return listSnapshot(contents, what, io);

@@ -1,4 +1,5 @@
 /** `backup prune` shows what it will delete, and asks if that harms a name or a running backup. */
+
 import { readHistory } from '../../backup/history.ts';
 import { bytesOfGeneration, bytesOfGenerations, currentOf } from '../../backup/layout.ts';
 import { filesToDelete, prune } from '../../backup/prune.ts';
@@ -12,7 +13,7 @@ import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { firstOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
+import type { BackupOptions } from './options.ts';
 import { disputeOf, passOnDamage } from './target-contents.ts';
 import { snapshotText, type Unlocked, withRepository } from './target-options.ts';
 
@@ -50,14 +51,14 @@ function planText(plan: PrunePlan): string {
 
 async function planOf(
   { repository, passphrase, workspace }: Unlocked,
-  options: Options,
+  options: BackupOptions,
   io: Io,
 ): Promise<PrunePlan> {
   const history = await readHistory(repository, workspace.folder);
   // The plan keeps the newest snapshot, and would delete the cluster's own in its favour.
   const dispute = await disputeOf(history, options, io);
   if (dispute !== null) throw new AgentError('conflict', `${dispute.text}. Nothing was deleted`);
-  const keepForMs = typeof options.keepFor === 'number' ? options.keepFor : null;
+  const keepForMs = options.keepFor ?? null;
   const progress = createProgressBar(
     io,
     'verify',
@@ -86,7 +87,7 @@ function inProgressText({ generations }: Repository, plan: PrunePlan): string | 
   return `generation ${running.number} is unfinished, and a backup may still be writing it`;
 }
 
-async function confirm({ repository }: Unlocked, plan: PrunePlan, options: Options, io: Io) {
+async function confirm({ repository }: Unlocked, plan: PrunePlan, options: BackupOptions, io: Io) {
   const risks = [
     plan.namesLost.length > 0 && namesLostText(plan),
     inProgressText(repository, plan),
@@ -96,7 +97,7 @@ async function confirm({ repository }: Unlocked, plan: PrunePlan, options: Optio
   throw new AgentError('needs-confirmation', `${text}. Nothing was deleted; --yes confirms`);
 }
 
-export function pruneTarget(options: Options, io: Io): Promise<Outcome> {
+export function pruneTarget(options: BackupOptions, io: Io): Promise<Outcome> {
   return withRepository(options, io, async (unlocked) => {
     const { repository } = unlocked;
     const plan = await planOf(unlocked, options, io);

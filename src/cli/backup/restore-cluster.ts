@@ -21,7 +21,8 @@ import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
-import { type Options, restore } from './file-backup.ts';
+import { restore } from './file-backup.ts';
+import type { RestoreOptions } from './options.ts';
 import { restoreCommand, shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { incompleteText, snapshotText } from './target-options.ts';
@@ -111,5 +112,5 @@ async function makeCluster(restoring: Restoring): Promise<Outcome> {
   };
 }
 
-export const restoreCluster = (options: Options, io: Io): Promise<Outcome> =>
+export const restoreCluster = (options: RestoreOptions, io: Io): Promise<Outcome> =>
   withRestoring(options, io, makeCluster);

@@ -20,7 +20,8 @@ import { namesIn } from '../commands/name.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { namedPinText, type Options } from './file-backup.ts';
+import { namedPinText } from './file-backup.ts';
+import type { RestoreOptions } from './options.ts';
 import { shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { uploadDags } from './upload-dags.ts';
@@ -149,7 +150,7 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
   };
 }
 
-export const restoreMissing = (options: Options, io: Io): Promise<Outcome> =>
+export const restoreMissing = (options: RestoreOptions, io: Io): Promise<Outcome> =>
   withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => supplyMissing(restoring, client)),
   );

@@ -20,8 +20,8 @@ import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { cidPlaceOf } from '../pin-name.ts';
 import { firstOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
 import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
+import type { RestoreOptions } from './options.ts';
 import { restoreName, unchanged } from './restore-name.ts';
 import { lossesText, shownLosses } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
@@ -213,7 +213,7 @@ async function restoreOne(
 async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome> {
   const { contents, scope, options, io } = restoring;
   const all: Wanted[] = [];
-  for (const text of options.only as string[])
+  for (const text of options.only ?? [])
     all.push(referenceOf(text) ?? (await pinCalled(restoring, text)));
   const names = all.filter(({ type }) => type === 'name').map(({ id }) => id);
   const ofNames = await statesOfNames(contents, scope, names);
@@ -250,9 +250,9 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
   return { ...outcome, lacks: reasons.filter(Boolean).join('; '), code: 'damaged' };
 }
 
-export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
+export function restoreOnly(options: RestoreOptions, io: Io): Promise<Outcome> {
   // A malformed reference is refused before the target is opened.
-  for (const text of options.only as string[]) referenceOf(text);
+  for (const text of options.only ?? []) referenceOf(text);
   return withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => restoreAll(restoring, client)),
   );

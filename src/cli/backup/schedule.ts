@@ -2,6 +2,7 @@
  * `backup schedule` installs or removes this machine's nightly backup. It first tries the key, the
  * target and the token as the job will have them, and tells the cluster to expect backups.
  */
+
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { openOrInitRepository } from '../../backup/repository.ts';
@@ -15,9 +16,9 @@ import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
-import type { Options } from './file-backup.ts';
 import { installJob, type Machine, refuseRootJob, removeJob, thisMachine } from './nightly-job.ts';
 import { type NightlyJob, type TimeOfDay, timeOf } from './nightly-texts.ts';
+import type { BackupOptions } from './options.ts';
 import { isBucket, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
 const agentVariables = ['BELLWETHER_TOKEN', 'BELLWETHER_URL', 'BELLWETHER_HTTP_PORT'];
@@ -37,20 +38,20 @@ function variablesFor(target: Target, { env }: Io): NightlyJob['variables'] {
   return Object.fromEntries(pairs);
 }
 
-function timeIn({ at = '02:20' }: Options): TimeOfDay {
-  const [, hour, minute] = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(String(at)) ?? [];
+function timeIn({ at = '02:20' }: BackupOptions): TimeOfDay {
+  const [, hour, minute] = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(at) ?? [];
   if (hour === undefined)
     throw new ExitError('usage', `--at: got '${at}'. It takes a time such as 02:20`);
   return { hour: Number(hour), minute: Number(minute) };
 }
 
-function keyFileOf({ keyFile, token }: Options): string {
+function keyFileOf({ keyFile, token }: BackupOptions): string {
   if (token !== undefined)
     throw new ExitError(
       'usage',
       'a nightly --token would show in the process list; give --token-file or --data',
     );
-  if (typeof keyFile !== 'string')
+  if (keyFile === undefined)
     throw new ExitError(
       'usage',
       'backup schedule needs --key-file, since nobody types a passphrase at night',
@@ -128,9 +129,13 @@ async function prepareFolder(folder: string, user: string | null): Promise<void>
 }
 
 /** Unlike a temporary S3 key, an API token may last for months, so it is not refused. */
-async function warnOfExpiry(client: Client, { tokenFile, data }: Options, io: Io): Promise<void> {
+async function warnOfExpiry(
+  client: Client,
+  { tokenFile, data }: BackupOptions,
+  io: Io,
+): Promise<void> {
   const inVariable = data === undefined ? io.env.BELLWETHER_TOKEN : undefined;
-  const text = tokenFile === undefined ? inVariable : readFileSync(String(tokenFile), 'utf8');
+  const text = tokenFile === undefined ? inVariable : readFileSync(tokenFile, 'utf8');
   const id = idInToken(text?.trim() ?? '');
   if (id === null) return;
   const { tokens } = await client.listApiTokens();
@@ -146,18 +151,22 @@ const wordsOf = (flags: readonly (readonly unknown[])[]): string[] =>
   flags.filter(([, value]) => value !== undefined).flatMap((flag) => flag.map(String));
 
 /** `--keep-for` as the job passes it on, or null. */
-function keepForOf({ keepFor }: Options): string | null {
-  if (typeof keepFor !== 'number' || keepFor === Infinity) return null;
+function keepForOf({ keepFor }: BackupOptions): string | null {
+  if (keepFor === undefined || keepFor === Infinity) return null;
   const days = keepFor / 86_400_000;
   return Number.isInteger(days) ? `${days}d` : `${Math.ceil(keepFor / 1000)}s`;
 }
 
-export async function installSchedule(options: Options, io: Io, given?: Machine): Promise<Outcome> {
+export async function installSchedule(
+  options: BackupOptions,
+  io: Io,
+  given?: Machine,
+): Promise<Outcome> {
   const keepFor = keepForOf(options);
   const only = onlyNamesOf(options);
   const time = timeIn(options);
-  const pathOf = (value: unknown): string | undefined =>
-    value ? resolve(String(value)) : undefined;
+  const pathOf = (path: string | null | undefined): string | undefined =>
+    path ? resolve(path) : undefined;
   // The token in a data folder would win over that of the variable.
   const hasToken = Boolean(io.env.BELLWETHER_TOKEN || options.tokenFile);
   const files = {
@@ -223,7 +232,11 @@ export async function installSchedule(options: Options, io: Io, given?: Machine)
   );
 }
 
-export async function removeSchedule(options: Options, io: Io, given?: Machine): Promise<Outcome> {
+export async function removeSchedule(
+  options: BackupOptions,
+  io: Io,
+  given?: Machine,
+): Promise<Outcome> {
   const machine = given ?? (await thisMachine(io.env));
   const removed = await removeJob(machine);
   refuseRootJob(machine);

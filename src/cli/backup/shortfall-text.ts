@@ -4,7 +4,8 @@ import type { Loss } from '../../backup/restorable.ts';
 import type { Cause, Shortfall } from '../../backup/shortfalls.ts';
 import { programText, shellArgument } from '../program-name.ts';
 import { clean } from '../table.ts';
-import { namedPinText, type Options } from './file-backup.ts';
+import { namedPinText } from './file-backup.ts';
+import type { RestoreOptions } from './options.ts';
 import { snapshotText } from './target-options.ts';
 
 const shownMax = 100;
@@ -60,7 +61,7 @@ export const lossesText = (what: string, losses: readonly Loss[]): string =>
   });
 
 /** A `restore` on the same target and cluster. */
-export function restoreCommand(options: Options, ...words: string[]): string {
+export function restoreCommand(options: RestoreOptions, ...words: string[]): string {
   const given = {
     '--from': options.from,
     '--key-file': options.keyFile,
@@ -96,7 +97,7 @@ function shortfallText(shortfall: Shortfall): string {
 /** `when` begins the sentence with the next command. */
 export function shortfallsText(
   shortfalls: readonly Shortfall[],
-  options: Options,
+  options: RestoreOptions,
   when: string,
 ): string {
   const left = shortfalls.filter(

@@ -1,4 +1,5 @@
 /** Opens a target for a restore, and passes on the damage that a command has found in it. */
+
 import { faultsOf, markFaults, unmarkedFaultsOf } from '../../backup/damage.ts';
 import { type History, readHistory, unreadNewer } from '../../backup/history.ts';
 import { type ClusterView, isBeyond, isDisputed } from '../../backup/lineage.ts';
@@ -13,7 +14,7 @@ import { conditionTextMax } from '../../wire/monitoring-rows.ts';
 import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { firstOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
+import type { RestoreOptions, SharedOptions } from './options.ts';
 import { type Unlocked, withRepository } from './target-options.ts';
 
 const statusTimeoutMs = 3000;
@@ -27,7 +28,7 @@ interface Condition {
 export interface Restoring extends Unlocked {
   readonly contents: Contents;
   readonly scope: Scope;
-  readonly options: Options;
+  readonly options: RestoreOptions;
   readonly io: Io;
 }
 
@@ -51,7 +52,7 @@ export function recordCondition(
 /** For commands that need no agent. Resolves with null unless the target's own cluster answers. */
 async function withOwnCluster<T>(
   { clusterId }: Repository,
-  options: Options,
+  options: SharedOptions,
   io: Io,
   work: (client: Client, status: Status) => Promise<T>,
 ): Promise<T | null> {
@@ -70,7 +71,7 @@ async function withOwnCluster<T>(
 export function reportDamage(
   repository: Repository,
   problems: readonly string[],
-  options: Options,
+  options: SharedOptions,
   io: Io,
 ): Promise<boolean> {
   const damage = damageText(repository, problems);
@@ -85,7 +86,7 @@ export function reportDamage(
  */
 async function vanishedText(
   { repository, snapshots }: History,
-  options: Options,
+  options: SharedOptions,
   io: Io,
 ): Promise<string | null> {
   const last = await withOwnCluster(repository, options, io, async (_, { backup }) => backup);
@@ -109,7 +110,11 @@ interface Dispute {
 }
 
 /** Asks the running cluster whether the target's newest snapshot is its own. */
-export function disputeOf(history: History, options: Options, io: Io): Promise<Dispute | null> {
+export function disputeOf(
+  history: History,
+  options: SharedOptions,
+  io: Io,
+): Promise<Dispute | null> {
   const { repository, snapshots } = history;
   const listings = snapshots.map((one) => ({ ...one, id: one.manifest.id, isFull: isFull(one) }));
   const newest = listings.find(({ isAbandoned }) => !isAbandoned);
@@ -143,7 +148,7 @@ export function disputeOf(history: History, options: Options, io: Io): Promise<D
 /** Why the snapshot that a restore would take may not be the cluster's last, or null. */
 export const doubtText = async (
   history: History,
-  options: Options,
+  options: SharedOptions,
   io: Io,
 ): Promise<string | null> =>
   (await disputeOf(history, options, io))?.text ?? vanishedText(history, options, io);
@@ -159,7 +164,7 @@ export function passedOverText({ snapshots }: History): string | null {
 }
 
 /** The snapshot of `--snapshot`, or else all that are not abandoned. */
-export function scopeOf(history: History, { snapshot: id }: Options): Scope {
+export function scopeOf(history: History, { snapshot: id }: RestoreOptions): Scope {
   const { repository, snapshots, unread } = history;
   const given = snapshots.find(({ manifest }) => manifest.id === id);
   const scope = id === undefined ? scopeOfAll(history) : given && exactly(given);
@@ -177,7 +182,7 @@ export function scopeOf(history: History, { snapshot: id }: Options): Scope {
 /** The marks make the next run heal it. A target that is full or read-only takes none. */
 export async function passOnDamage(
   repository: Repository,
-  options: Options,
+  options: SharedOptions,
   io: Io,
 ): Promise<void> {
   const found = unmarkedFaultsOf(repository);
@@ -187,7 +192,7 @@ export async function passOnDamage(
 }
 
 export function withRestoring(
-  options: Options,
+  options: RestoreOptions,
   io: Io,
   work: (restoring: Restoring) => Promise<Outcome>,
 ): Promise<Outcome> {

@@ -1,4 +1,5 @@
 /** What the commands on a target share: its passphrase, and the words for a snapshot. */
+
 import { join } from 'node:path';
 import {
   openRepository,
@@ -9,6 +10,7 @@ import { isComplete, type Manifest, pinsLacking, type Snapshot } from '../../bac
 import type { Target } from '../../backup/targets/api.ts';
 import { openTarget } from '../../backup/targets/open-target.ts';
 import { type Workspace, withWorkspace } from '../../backup/workspace.ts';
+import { present } from '../../base/assert.ts';
 import { plural } from '../../base/words.ts';
 import type { Client } from '../../client/index.ts';
 import { isName } from '../../content/formats/name-reference.ts';
@@ -19,7 +21,8 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf, withSpellings } from '../passphrase.ts';
 import { firstOf } from '../table.ts';
-import { keyListText, type Options, pinsetLackText } from './file-backup.ts';
+import { keyListText, pinsetLackText } from './file-backup.ts';
+import type { BackupOptions } from './options.ts';
 
 const shownMax = 10;
 
@@ -35,12 +38,12 @@ export interface Unlocked extends Opened {
 
 /** For `--to` or `--from`. */
 export async function withTarget<T>(
-  options: Options,
+  options: BackupOptions,
   io: Io,
   work: (opened: Opened) => Promise<T>,
 ): Promise<T> {
-  const rate = typeof options.limitRate === 'number' ? options.limitRate : undefined;
-  const target = await openTarget(String(options.to ?? options.from), io.env, rate);
+  const place = present(options.to ?? options.from, 'the option --to or --from');
+  const target = await openTarget(place, io.env, options.limitRate);
   try {
     const given = await passphraseOf(options, io, { isNew: options.to !== undefined });
     if (given === undefined)
@@ -65,7 +68,7 @@ export async function withTarget<T>(
 }
 
 export const withRepository = <T>(
-  options: Options,
+  options: BackupOptions,
   io: Io,
   work: (unlocked: Unlocked) => Promise<T>,
 ): Promise<T> =>
@@ -93,9 +96,9 @@ export const namesIn = (path: string): string[] =>
   pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
 
 /** The names of `backup --only`, or null. */
-export function onlyNamesOf({ only }: Options): string[] | null {
-  if (!Array.isArray(only)) return null;
-  const names = only.map((text: string) => {
+export function onlyNamesOf({ only }: BackupOptions): string[] | null {
+  if (only === undefined) return null;
+  const names = only.map((text) => {
     const name = text.replace(/^@/, '');
     if (isName(name)) return name;
     throw new ExitError('usage', `--only: got '${text}'. A backup takes a whole name, as @NAME`);

@@ -2,6 +2,7 @@
  * `backup --to TARGET`. Only a complete snapshot is recorded in the cluster. If `prune` has asked
  * for a new generation, a second run begins it, after the night's changes are safe in the old one.
  */
+
 import { readHistory } from '../../backup/history.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
 import {
@@ -23,7 +24,7 @@ import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
 import { withClusterSource } from './cluster-source.ts';
-import type { Options } from './file-backup.ts';
+import type { BackupOptions } from './options.ts';
 import { damageText, recordCondition } from './target-contents.ts';
 import { lackOf, type Opened, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
@@ -177,7 +178,7 @@ async function renew(run: Run, first: Recorded): Promise<Recorded> {
   }
 }
 
-export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
+export function backUpToTarget(options: BackupOptions, io: Io): Promise<Outcome> {
   const only = onlyNamesOf(options);
   return withTarget(options, io, (opened) =>
     withAgentClient(options, io, async (client) => {

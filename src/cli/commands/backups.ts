@@ -6,7 +6,8 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { present } from '../../base/assert.ts';
-import { makeBackup, type Options, restore, verify } from '../backup/file-backup.ts';
+import { makeBackup, restore, verify } from '../backup/file-backup.ts';
+import type { BackupOptions, RestoreOptions } from '../backup/options.ts';
 import type { Run } from '../command.ts';
 import { type Outcome, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -15,7 +16,7 @@ import type { Io } from '../io.ts';
 import { bytesPerSecond, durationMsOrNever, repeated } from '../option-values.ts';
 import { passphraseOf, withPassphraseOptions, withSpellings } from '../passphrase.ts';
 
-const backupFlags = [
+const backupFlags: readonly (keyof BackupOptions)[] = [
   'to',
   'from',
   'only',
@@ -29,29 +30,40 @@ const backupFlags = [
   'dryRun',
   'yes',
 ];
-const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks', 'yes'];
+const restoreFlags: readonly (keyof RestoreOptions)[] = [
+  'only',
+  'missing',
+  'snapshot',
+  'name',
+  'blocks',
+  'yes',
+];
 
 const flagOf = (name: string): string =>
   name === 'blocks' ? '--no-blocks' : `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`;
 
 /** Refuses those of `flags` that this form of the command would ignore. */
-function takesOnly(
+function takesOnly<Flag extends string>(
   form: string,
-  taken: readonly string[],
-  flags: readonly string[],
-  options: Options,
+  taken: readonly Flag[],
+  flags: readonly Flag[],
+  options: Partial<Record<Flag, unknown>>,
 ): void {
-  const isGiven = (name: string): boolean =>
-    name === 'blocks' ? !options.blocks : options[name] !== undefined;
+  const isGiven = (name: Flag): boolean =>
+    name === 'blocks' ? !options[name] : options[name] !== undefined;
   const other = flags.find((name) => isGiven(name) && !taken.includes(name));
   if (other !== undefined) throw new ExitError('usage', `${form} does not take ${flagOf(other)}`);
 }
 
-async function runBackup(words: readonly string[], options: Options, io: Io): Promise<Outcome> {
+async function runBackup(
+  words: readonly string[],
+  options: BackupOptions,
+  io: Io,
+): Promise<Outcome> {
   const [first, second] = words;
-  const takes = (form: string, ...taken: string[]): void =>
+  const takes = (form: string, ...taken: (keyof BackupOptions)[]): void =>
     takesOnly(`backup ${form}`, taken, backupFlags, options);
-  const isWord = ['verify', 'ls', 'prune', 'schedule'].includes(first ?? '');
+  const isSubcommand = ['verify', 'ls', 'prune', 'schedule'].includes(first ?? '');
   if (first === undefined && options.to !== undefined) {
     takes('--to', 'to', 'only', 'limitRate', 'newGeneration', 'existing');
     return (await import('../backup/to-target.ts')).backUpToTarget(options, io);
@@ -60,7 +72,7 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
     takes('verify FILE', 'withBlocks');
     return verify(second, options, io);
   }
-  if (first !== undefined && !isWord && second === undefined) {
+  if (first !== undefined && !isSubcommand && second === undefined) {
     takes('FILE', 'withBlocks');
     return makeBackup(first, options, io);
   }
@@ -93,8 +105,12 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
   );
 }
 
-async function runRestore(file: string | undefined, options: Options, io: Io): Promise<Outcome> {
-  const takes = (form: string, ...taken: string[]): void =>
+async function runRestore(
+  file: string | undefined,
+  options: RestoreOptions,
+  io: Io,
+): Promise<Outcome> {
+  const takes = (form: string, ...taken: (keyof RestoreOptions)[]): void =>
     takesOnly(`restore ${form}`, taken, restoreFlags, options);
   if (file?.startsWith('@') && options.from === undefined && !existsSync(file))
     throw new ExitError('usage', `restore reads a backup, and ${file} is none. ${versionsAdvice}`);
@@ -151,7 +167,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',
     )
-    .action((file: string | undefined, other: string | undefined, options: Options) => {
+    .action((file: string | undefined, other: string | undefined, options: BackupOptions) => {
       const words = [file, other].filter((word) => word !== undefined);
       return runAndReport(io, exit, options, () => runBackup(words, options, io));
     });
@@ -171,7 +187,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .option('--name <name>', 'name of the first master (default: the node that made the backup)')
     .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')
     .description('create the first master of a new cluster from a backup, or bring content back')
-    .action((file: string | undefined, options: Options) =>
+    .action((file: string | undefined, options: RestoreOptions) =>
       runAndReport(io, exit, options, () => runRestore(file, options, io)),
     );
   withConnection(withPassphraseOptions(restoreCommand, "open the target, or a file's IPNS keys,"));
