@@ -101,7 +101,7 @@ function setUp(): SetUp {
   };
 }
 
-test('of two at once the second waits and finds everything done', async () => {
+test('of two set-ups at once, the second waits and finds everything done', async () => {
   const first = setUp();
   await logged('begin install');
   const second = setUp();
@@ -131,7 +131,7 @@ test.each([
   },
 );
 
-test('SIGTERM, which reaches it alone, ends its npm as well', async () => {
+test('SIGTERM to the set-up alone also ends its npm', async () => {
   const { child, ended } = setUp();
   await logged('begin install');
   child.kill('SIGTERM');
@@ -139,7 +139,7 @@ test('SIGTERM, which reaches it alone, ends its npm as well', async () => {
   expect(npmLog()).toEqual(['begin install']);
 });
 
-test('who was killed leaves nothing that keeps the next one waiting', async () => {
+test('a killed set-up leaves nothing that blocks the next one', async () => {
   const killed = setUp();
   await logged('begin install');
   killed.child.kill('SIGKILL');

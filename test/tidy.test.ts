@@ -342,7 +342,7 @@ test('one file reads the space of a disk, because its unit is easy to get wrong'
   expect(readers.map(({ path }) => path)).toEqual(['src/system/disk-space.ts']);
 });
 
-test('nothing is left for later', () => {
+test('no file has a marker for later work, a skipped test or a swallowed error', () => {
   const wrong: string[] = [];
   const all = [
     ...sources.map((source) => source.path),

@@ -41,7 +41,7 @@ test('a long interval is compared with all that begin within it', () => {
   expect(overlaps(intervals)).toHaveLength(1);
 });
 
-test('a killed node acts no more, though it could not say so', () => {
+test('a killed node stops counting as acting, although it logged no end', () => {
   const records = [record('a', true, 1, 0), record('b', true, 2, 60)];
   expect(overlaps(actingIntervals(records, [{ node: 'a', atMs: 50 }]))).toEqual([]);
   expect(overlaps(actingIntervals(records, [{ node: 'a', atMs: 70 }]))).toHaveLength(1);

@@ -123,7 +123,7 @@ test('keys are judged apart, and the wrong one is named', () => {
   expect(judgeHistory(both)).toMatchObject({ type: 'violation', key: 's' });
 });
 
-test('a search that may not take long says that it decided nothing', () => {
+test('a search that reaches its limit is undecided', () => {
   const rows = fine['two concurrent reads may see a concurrent write in either order of asking'];
   expect(judgeHistory(historyOf(rows ?? []), 1)).toMatchObject({ type: 'undecided' });
 });

@@ -269,7 +269,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       },
     );
 
-    test('reading what is not there says so', async () => {
+    test('reading missing content fails with its cause', async () => {
       const item = await first.add(entriesOf({ 'd/f': bytesOf(1, 3) }), noProgress);
       const missing = readAll(first.cat(item.cid, 'nope', soon));
       await expect(missing).rejects.toMatchObject({ code: 'not-found' });
@@ -316,7 +316,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       await expect(unpinned).rejects.toMatchObject({ code: 'not-found' });
     });
 
-    test('what nobody has is unavailable with a reason, and found when somebody has it', async () => {
+    test('content that no node has is unavailable, and is found once a node has it', async () => {
       const reading = readAll(second.cat(nobodysCid(2), '', { timeoutMs: 1500 }));
       await expect(reading).rejects.toMatchObject({ code: 'unavailable' });
       const bytes = bytesOf(41, 2_100_000);

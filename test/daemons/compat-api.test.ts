@@ -143,7 +143,7 @@ test('a live kubo beside a lotus without its program', async () => {
   expect(lines.data.logs.some(({ message }) => message.includes('Daemon is ready'))).toBe(true);
 });
 
-test('a kubo that hangs holds up no read, and is told as what it is', async () => {
+test('a hung kubo delays no read, and is reported as not healthy', async () => {
   process.kill(pid ?? 0, 'SIGSTOP');
   const hung = await ipfsUntil('silent', ({ health }) => health !== 'healthy');
   expect(hung.errors.length).toBeGreaterThan(0);
@@ -160,7 +160,7 @@ test('a kubo that hangs holds up no read, and is told as what it is', async () =
   await ipfsUntil('healthy again', ({ health }) => health === 'healthy');
 });
 
-test('stopped and started by its callers', async () => {
+test('a client of the API stops and starts the daemon', async () => {
   expect((await act('stop')).data).toMatchObject({
     success: true,
     details: { status: 'stopped', processes_stopped: [{ pid }] },

@@ -126,7 +126,7 @@ test.each(['master-1', 'worker-1'])(
   },
 );
 
-test('a bootstrap peer that answers nobody is told as that, and nothing is started', async () => {
+test('a silent bootstrap peer is reported, and no daemon is started', async () => {
   const [nobody = 0] = await freePorts(1);
   const lost = await createDaemonCluster({
     names: ['master-1'],

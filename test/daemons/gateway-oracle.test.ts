@@ -190,7 +190,7 @@ test('the public gateway answers paths as kubo does', async () => {
     await compare(publicPort, `/ipfs/${path}`, {}, 'HEAD');
 });
 
-test('so does the gateway of the HTTP port', async () => {
+test('the gateway of the HTTP port answers paths as kubo does', async () => {
   for (const one of paths) {
     const [path, headers] = typeof one === 'string' ? [one, {}] : one;
     await compare(Number(new URL(url).port), `/ipfs/${path}`, headers);

@@ -124,7 +124,7 @@ test('a healthy cluster has no incident', async () => {
   expect(await browser.page.getByRole('main').textContent()).not.toContain('has no vote');
 });
 
-test('a crash loop on another machine', async () => {
+test('a crash loop on another machine is an incident', async () => {
   mkdirSync(join(cluster.dir, 'repo'), { recursive: true });
   writeFileSync(join(cluster.dir, 'repo/fault'), 'exit-3');
   await cliOn('worker-1', 'daemon', 'restart', 'ipfs', '--force', '--timeout', '1s');
@@ -137,7 +137,7 @@ test('a crash loop on another machine', async () => {
   await cliOn('worker-1', 'daemon', 'stop', 'ipfs');
 });
 
-test('a dead node, whose copies are repaired when the grace time has passed', async () => {
+test('a dead node is an incident, and its copies are repaired after the grace time', async () => {
   const [pin] = JSON.parse((await cli('pin', 'ls', '--json')).out);
   const holders: string[] = pin.copies.map(({ node }: { node: string }) => node);
   const dead = holders.find((name) => ['worker-2', 'worker-3'].includes(name)) ?? '';
@@ -171,7 +171,7 @@ test('a dead node, whose copies are repaired when the grace time has passed', as
   await expect.poll(async () => (await status())?.incidents, { timeout: 60_000 }).toEqual([]);
 });
 
-test('no quorum', async () => {
+test('a lost quorum is an incident on every page, and its proposed command recovers', async () => {
   for (const node of cluster.nodes)
     if (node.name !== here && node.running()) await cluster.signal(node.name, 'SIGKILL');
   const text = await incident(/^There is no quorum: master-1 counts 1 of/);

@@ -136,7 +136,7 @@ test.each(['basic', 'bearer'] as const)('%s auth out of a file lets us look', as
   expect(view.finding).toMatchObject({ version: '0.43.1' });
 });
 
-test('the wrong secret, or none, is told as such', async () => {
+test('a wrong or missing secret is reported as the cause', async () => {
   for (const auth of [{ auth: { type: 'basic', file: file('wrong') } } as const, {}])
     expect((await watch({ url, ...auth }, runs)).finding?.problems).toEqual([
       { code: 'unauthorized', text: expect.stringMatching(/daemons.ipfs.auth.*HTTP 403/) },
@@ -156,7 +156,7 @@ test('TLS is checked against the given authority and name', async () => {
   expect(stranger.checkError).toMatch(/self-signed certificate|SELF_SIGNED/);
 });
 
-test('it is only watched, and one that is not there is stopped', async () => {
+test('an external kubo is only monitored, and shows as stopped while it is absent', async () => {
   const [daemon] = watched;
   await expect(daemon?.ask('stop', { force: true, timeoutMs: 100 })).rejects.toMatchObject({
     code: 'daemon-external',

@@ -61,7 +61,7 @@ async function pidOf(): Promise<number> {
 }
 
 // A fresh repo holds one pin: the empty folder.
-test('kubo starts beside a foreign port, and tells what it is', async () => {
+test('kubo starts although another program has its port, and reports its details', async () => {
   const view = await cluster.viewUntil(
     'kubo is counted',
     name,
@@ -127,7 +127,7 @@ test('kill -9 is noticed and healed; the second one waits', async () => {
   );
 });
 
-test('kubo that stands still is unresponsive, then healed; reads are answered meanwhile', async () => {
+test('a frozen kubo is unresponsive, then healed; reads are answered meanwhile', async () => {
   const { lastHealAt } = await cluster.viewUntil('kubo runs', name, (v) => v.state === 'running');
   await until(
     'the cool-down',
@@ -181,7 +181,7 @@ test("a person's stop is kept over a restart of the agent; auto_heal off heals n
   await pidOf();
 });
 
-test('stopping the agent ends exactly its own', async () => {
+test('stopping the agent stops its own daemons, and no others', async () => {
   const pid = await pidOf();
   await cluster.signal(name, 'SIGTERM');
   expect(() => process.kill(pid, 0)).toThrow('ESRCH');

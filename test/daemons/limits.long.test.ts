@@ -32,7 +32,7 @@ afterAll(async () => {
   for (const cluster of clusters) await cluster.stop();
 });
 
-test('too little memory is told as that, and is no case for a hot retry', async () => {
+test('too little memory is reported as the cause, and is not retried at once', async () => {
   const view = await clusters[0]?.viewUntil('it fails', name, (seen) => seen.lastFailure !== null);
   expect(view?.lastFailure).toMatchObject({
     cause: 'out-of-memory',
@@ -42,7 +42,7 @@ test('too little memory is told as that, and is no case for a hot retry', async 
   expect(view?.alertSince).not.toBeNull();
 });
 
-test('who has no file handle left is told by that, although it still answers us', async () => {
+test('a kubo without free file handles is reported, although it still answers', async () => {
   const well = await clusters[1]?.viewUntil('kubo runs', name, ({ state }) => state === 'running');
   for (let i = 0; i < 80; i++) {
     const socket = createConnection(well?.ports.rpc ?? 0, '127.0.0.1');

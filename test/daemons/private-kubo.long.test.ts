@@ -62,7 +62,7 @@ const connected = (name: string, notPid: number | null = null): Promise<true> =>
     { deadlineMs: 60_000, everyMs: 200, seen: () => cluster.daemon(name, 'ipfs') },
   );
 
-test('those who have the key find each other and exchange blocks', async () => {
+test('kubos that have the key find each other and exchange blocks', async () => {
   const [a, b] = [await runs(names[0]), await runs(names[1])];
   expect([a.finding?.facts.private_network, b.finding?.facts.private_network]).toEqual([
     true,
@@ -81,7 +81,7 @@ test('those who have the key find each other and exchange blocks', async () => {
   expect([got.status, (await got.text()).length]).toEqual([200, 14 * 50_000]);
 });
 
-test('one without the key is turned away', async () => {
+test('a kubo without the key is refused', async () => {
   const a = await runs(names[0]);
   const peer = `/ip4/127.0.0.1/tcp/${a.ports.swarm}/p2p/${a.finding?.facts.peer_id}`;
   const refused = await rpc(stranger.url, `swarm/connect?arg=${peer}`);

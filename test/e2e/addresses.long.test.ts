@@ -26,7 +26,7 @@ async function startTwo(options: Partial<ClusterOptions> = {}): Promise<Cluster>
   return made;
 }
 
-test('two machines and a witness bear the loss of one, and the witness holds nothing', async () => {
+test('two machines and a witness survive the loss of one, and the witness holds nothing', async () => {
   const it = await startTwo();
   await it.leads('master-1');
   const target = () => ({ url: it.node('worker-1').url, token: it.token('worker-1') });

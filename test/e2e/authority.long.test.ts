@@ -113,7 +113,7 @@ afterAll(async () => {
   await cluster?.stop();
 });
 
-test('rotate: whoever is up follows, the secret is on both masters, two wait', async () => {
+test('rotate reaches the running members and both masters, and waits for two others', async () => {
   const worker = await runCommand(cluster.program, ['authority', 'rotate', ...at('worker-1')]);
   expect([worker.exit, worker.err]).toEqual([6, expect.stringContaining('only masters hold')]);
   expect((await authority('retire')).exit).toBe(4);
@@ -188,7 +188,7 @@ test('a member that was away follows', async () => {
   await followed('worker-2', ...up, 'worker-2');
 });
 
-test('retire names who has not followed, and is done all the same by force', async () => {
+test('retire names the members that have not followed, and goes on with force', async () => {
   await followed('master-2', ...up, 'worker-2');
   const refused = await authority('retire');
   expect([refused.exit, refused.out]).toEqual([4, expect.stringContaining('master-3')]);
@@ -202,7 +202,7 @@ test('retire names who has not followed, and is done all the same by force', asy
   );
 });
 
-test('whoever kept the old key certifies nobody, and old tokens are refused', async () => {
+test('the old key certifies no member, and old tokens are refused', async () => {
   const late = await joinOnly(tokens[1] ?? '', 'l-late');
   expect([late.exit, late.out]).toEqual([6, expect.stringMatching(/token-wrong.*was retired/)]);
 
@@ -212,7 +212,7 @@ test('whoever kept the old key certifies nobody, and old tokens are refused', as
   expect(names.sort()).toEqual([...all].sort());
 });
 
-test('who was away all the time comes back as what the log says, not as its certificate does', async () => {
+test("a member that missed it all returns with the log's rights, not its certificate's", async () => {
   const before = claimsOf('master-3');
   const better = { ...before, rank: 3999, zone: 'stolen', gen: 999, iat: before.iat + 3600 };
   const { data } = cluster.node('master-3');
@@ -236,7 +236,7 @@ test('who was away all the time comes back as what the log says, not as its cert
   expect(claimsOf('master-3')).toMatchObject({ rank, zone, gen });
 });
 
-test('two masters rotate at once: one key follows the other, or one is told that it was late', async () => {
+test('of two rotations at once, both apply in turn, or the later one is refused', async () => {
   const rotate = (name: string) =>
     runCommand(cluster.program, ['authority', 'rotate', ...at(name), '--json']);
   const ended = await Promise.all([rotate('master-1'), rotate('master-3')]);
@@ -256,7 +256,7 @@ test('two masters rotate at once: one key follows the other, or one is told that
   );
 });
 
-test('a machine that joins after a retirement is certified by the newest and believes all', async () => {
+test('a machine that joins after a retirement knows the same authorities as a master', async () => {
   const { data } = cluster.node('leecher-1');
   const flags = ['--name', 'leecher-1', '--data', data, '--no-start', '--json'];
   const joined = await runCommand(cluster.program, ['join', await token(), ...flags]);
@@ -281,7 +281,7 @@ test('a machine that joins after a retirement is certified by the newest and bel
   expect(read.own.authorities[0]?.state).toBe('retired');
 });
 
-test('revoked by a signed statement: out, refused on both sides; nothing was lost, nobody elected', async () => {
+test('a revoked member is refused on both sides, without a lost write or an election', async () => {
   const revoke = ['revoke', 'worker-2', ...at(leader === 'master-1' ? 'master-2' : 'master-1')];
   const done = await runCommand(cluster.program, [...revoke, '--json']);
   expect(done, done.err).toMatchObject({ exit: 0 });

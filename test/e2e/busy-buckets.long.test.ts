@@ -15,5 +15,5 @@ describe('on one machine', async () => {
 test('settings, a rollback and a removal succeed 20 times from 150 ms away', (context) =>
   runInLab(context, 'busyName', { roundTripMs: 150, rounds: 20, megabytes: 1000 }));
 
-test('they succeed with a round trip of 300 ms too', (context) =>
+test('settings, a rollback and a removal succeed with a round trip of 300 ms too', (context) =>
   runInLab(context, 'busyName', { roundTripMs: 300, rounds: 5, megabytes: 1 }));

@@ -93,7 +93,7 @@ test('a master that starts years ahead keeps its certificate', async () => {
   expect(await serial()).toBe(before);
 });
 
-test('one that was alone then replaces it as soon as the others have its time', async () => {
+test('a master that started alone replaces its certificate once the others have its time', async () => {
   const before = await serial();
   for (const name of names.slice(1)) await cluster.signal(name, 'SIGTERM');
   await restartAt('master-1', '+730d');

@@ -52,7 +52,7 @@ const running = () =>
   });
 const starts = (): number => readFileSync(join(home, 'starts'), 'utf8').trim().split('\n').length;
 
-test('a daemon runs although its agent never joins anybody, and says what it finds', async () => {
+test('a daemon runs and is reported although its agent never joins a cluster', async () => {
   await startWith();
   const view = await running();
   expect(view).toMatchObject({ title: 'kubo', mode: 'managed', desired: 'started', restarts: 0 });
@@ -96,7 +96,7 @@ test('a start that fails again and again is a crash loop that is probed, and rec
   expect(starts()).toBe(before + 1);
 });
 
-test('a full disk is no case for a hot retry, and is named', async () => {
+test('a full disk is reported as the cause, and is not retried at once', async () => {
   await cluster.act(name, 'POST', 'ipfs/stop');
   fault('no-space');
   await cluster.act(name, 'POST', 'ipfs/start', { timeoutMs: 1 });
@@ -108,7 +108,7 @@ test('a full disk is no case for a hot retry, and is named', async () => {
   await running();
 });
 
-test('who hears neither its API nor SIGTERM is ended by force', async () => {
+test('a daemon that ignores its API and SIGTERM is killed', async () => {
   fault('deaf');
   await cluster.act(name, 'POST', 'ipfs/restart', { force: true });
   const { pid } = await running();
@@ -120,7 +120,7 @@ test('who hears neither its API nor SIGTERM is ended by force', async () => {
   await running();
 });
 
-test('the commands show it, follow its output and tell what is wrong', async () => {
+test('the commands show the daemon, follow its output and report its problems', async () => {
   const at = ['--url', cluster.node(name).url, '--token', cluster.token(name), '--json'];
   const run = (...args: string[]) => runCommand(cluster.program, [...args, ...at]);
   const list = jsonOf<{ type: string; mode: string }[]>(await run('daemon', 'ls'));

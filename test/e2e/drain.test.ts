@@ -5,7 +5,7 @@ import { jsonOf } from './command.ts';
 import { command, startCluster } from './operator.ts';
 import { addFile, copiesWhere } from './pins.ts';
 
-test('drain, switchover, why', async () => {
+test('drain and switchover move the copies and the lead, and why explains the election', async () => {
   const it = await startCluster(['master-1', 'worker-1', 'worker-2', 'worker-3'], 3);
   const cid = await addFile(it, 'master-1', 2, 2);
   const placed = await copiesWhere(it, cid, 'two', (on) => on.length === 2);

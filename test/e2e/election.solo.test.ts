@@ -73,7 +73,7 @@ async function sameOn(of: Cluster, name: string, acknowledged: ReadonlyMap<strin
   );
 }
 
-describe('a flock of five', () => {
+describe('a cluster of five', () => {
   test('elects a master, fails over to the other, and the leecher reads the same', async () => {
     const it = await startFive();
     const leader = await masterLeads(it);

@@ -74,7 +74,7 @@ test("every node shows every node's score, reasons and machine", async () => {
   }
 });
 
-test('one that stands still for two seconds blames nobody', async () => {
+test('a node that was frozen for two seconds suspects no other member', async () => {
   const before = (await eventsOf('worker-2', 'member-suspect')).length;
   await cluster.signal('worker-2', 'SIGSTOP');
   await wait(2000);

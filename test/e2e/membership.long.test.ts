@@ -12,7 +12,7 @@ import { told, useMembers } from './membership.ts';
 const { cluster, master, folder, token, joinOnly, heard } = await useMembers();
 const free = ['--http-port', '0', '--mesh-host', '127.0.0.1', '--mesh-port', '0'];
 
-test('a token that is over, mistyped, or that nobody made', async () => {
+test('an expired, mistyped or unknown token is refused', async () => {
   const short = await token('--role', 'worker', '--ttl', '1s');
   const made = Date.now();
   await until('a second has gone by', () => (Date.now() - made > 1500 ? true : null), {
@@ -46,7 +46,7 @@ test('only a master makes tokens, and others say where', async () => {
   expect(out).toContain(cluster.node('master-1').url);
 });
 
-test('another network key is told as such', async () => {
+test('a wrong network key is reported as the cause', async () => {
   expect((await joinOnly(await token('--role', 'worker'), 'w-key')).exit).toBe(0);
   const key = folder('other.key');
   writeFileSync(key, `${randomBytes(32).toString('hex')}\n`);
@@ -56,7 +56,7 @@ test('another network key is told as such', async () => {
   expect(err).toMatch(/network key/);
 });
 
-test('a folder in use, one without a certificate, a role that is not certified', async () => {
+test('a folder in use, a missing certificate and an uncertified role are refused', async () => {
   const { data } = cluster.node('worker-1');
   const inUse = await runCommand(cluster.program, ['agent', '--data', data, ...free]);
   expect(inUse.exit).toBe(1);

@@ -16,7 +16,7 @@ test('a token lets one machine in, once', async () => {
   await heard('master-1', 'token-refused', /token-used/);
 });
 
-test('a revoked member is out: refused by the others, and told so itself', async () => {
+test('a revoked member is refused by the others, and reports its own revocation', async () => {
   await cluster.leader();
   const revoke = ['revoke', 'leecher-1', '--reason', 'lost', ...master(), '--json'];
   const done = await runCommand(cluster.program, revoke);

@@ -79,7 +79,7 @@ async function startCluster(): Promise<Cluster> {
   return made;
 }
 
-test('rotated under load: who was away follows, who missed it is refused, nothing is lost', async () => {
+test('a rotation under load loses nothing, and refuses only a member that missed it all', async () => {
   const it = await startCluster();
   const running = ['master-1', 'worker-1', 'worker-2'];
   const first = await keysWhere(it, 'master-1', 'all are on one key', (state) =>

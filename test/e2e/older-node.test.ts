@@ -14,7 +14,7 @@ function withImports(name: string, seen = new Map<string, string>()): Map<string
   return seen;
 }
 
-test('the entry needs nothing that Node 20.0 has not', () => {
+test('the entry point uses nothing that Node 20.0 lacks', () => {
   const read = withImports('bellwether.mjs');
   const newer = [...read].filter(([, text]) => text.includes('getBuiltinModule'));
   expect(newer.map(([name]) => name)).toEqual([]);

@@ -17,7 +17,7 @@ const mayStop = (of: Cluster, name: string) => {
   return until(`${name} may stop`, () => getJson(url), { deadlineMs: 60_000, seen });
 };
 
-test('of two nodes that ask at once for the turn to stop, one gets it; it is back when it is back', async () => {
+test('of two nodes that reserve a stop at once, one wins, and its return frees the turn', async () => {
   const names = ['master-1', 'worker-1', 'worker-2'];
   const it = await startCluster(names, 3);
   for (const name of names) await mayStop(it, name);
@@ -97,7 +97,7 @@ test('a rolling restart gated on safe-to-stop loses no write and stays above the
   reportTiming('rolling restart: longest write gap', writer.gapMsMax());
 });
 
-test('an election that came to nothing is told by whoever stood, on every node', async () => {
+test("every node reports a failed election, from its candidates' ballots", async () => {
   const it = await startCluster(['master-1', 'worker-1', 'worker-2'], 3);
   await it.leads('master-1');
   const before = await it.status('worker-1');

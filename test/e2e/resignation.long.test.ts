@@ -261,7 +261,7 @@ test('a content engine that dies again and again: its node resigns until the eng
   await nothingLost(it, writes);
 });
 
-test('a process that keeps standing still: it resigns, once', async () => {
+test('a leader whose process keeps freezing resigns once', async () => {
   // Elections wait longer than it stands still: it is its own judgement that it resigns by.
   const slow = { ...timing, electionMsMin: 2500, electionMsMax: 3000 };
   const it = await startCluster({ timing: slow });

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 
-test('the voters measure them, and gossip them', async () => {
+test('the voters measure their round trips, and gossip them', async () => {
   const cluster = await createCluster({ names: ['master-1', 'worker-1', 'worker-2', 'leecher-1'] });
   onTestFinished(() => cluster.stop());
   cluster.startAll();

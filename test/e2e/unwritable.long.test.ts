@@ -10,7 +10,7 @@ import { runCommand } from './command.ts';
 const letters = [...'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'];
 const patiently = { timeout: 90_000 };
 
-test('the other members name it, until a copy succeeds', async () => {
+test('the other members name a node whose store is unwritable, until a copy succeeds', async () => {
   const cluster = await createCluster({ names: ['master-1', 'worker-1'] });
   onTestFinished(() => cluster.stop());
   cluster.startAll();

@@ -59,7 +59,7 @@ const viewUntil = (what: string, wanted: (one: DaemonView) => boolean) =>
 const answers = (one: DaemonView): boolean =>
   one.state === 'running' && one.checkError === null && one.finding !== null;
 
-test('it starts, and is told as it is: far behind, without peers, with its wallet', async () => {
+test('Forest starts, and is reported as far behind and without peers, with its wallet', async () => {
   // It writes its token after it opens its port, so the first look may come without one.
   const authorized = (one: DaemonView): boolean =>
     one.finding?.problems.every(({ code }) => code !== 'unauthorized') ?? false;
@@ -84,7 +84,7 @@ test('it starts, and is told as it is: far behind, without peers, with its walle
   expect(page?.data.lotus).toMatchObject({ status: 'running', sync_status: 'syncing' });
 });
 
-test('killed, it comes back', async () => {
+test('a killed Forest is started again', async () => {
   expect(pid).toBeGreaterThan(1);
   process.kill(pid, 'SIGKILL');
   const again = await viewUntil('back', (one) => answers(one) && one.pid !== pid);

@@ -7,7 +7,7 @@ import { testSeed } from '../seed.ts';
 import { randomRun } from './consensus-run.ts';
 
 describe('consensus under random faults', () => {
-  test('keeps its promises', () => {
+  test('no safety property is violated', () => {
     const seeds = Number(process.env.BELLWETHER_SEEDS ?? 12);
     const wrong: string[] = [];
     for (let seed = testSeed; seed < testSeed + seeds; seed += 1) {

@@ -108,7 +108,7 @@ beforeAll(async () => {
 }, timeout);
 
 describe.each(all)('$name', { timeout }, (subject) => {
-  test('takes what is valid, and bears what is kept', async () => {
+  test('accepts the valid inputs of its corpus, and survives the others', async () => {
     const kept = keptFor(subject.name);
     expect(kept.filter(({ valid }) => valid)).not.toEqual([]);
     for (const { bytes, valid } of [...kept, ...hard])
@@ -122,13 +122,13 @@ describe.each(all)('$name', { timeout }, (subject) => {
   });
 });
 
-test('every kept input is of a decoder', () => {
+test('every file of the corpus belongs to a decoder', () => {
   const names = readdirSync(corpusFolder).map((file) => file.replace('.txt', ''));
   const known = new Set(['every-decoder', ...all.map(({ name }) => name)]);
   expect(names.filter((name) => !known.has(name))).toEqual([]);
 });
 
-test('nothing of what was decoded is held', { timeout }, async () => {
+test('decoding leaks no memory', { timeout }, async () => {
   const grownBy = async (some: readonly Subject[]): Promise<number> => {
     const before = await heldBytes();
     for (const one of some) await fuzz(one, one.count, one.count * (1 + growthShare));

@@ -145,7 +145,7 @@ test('forgetting a node ends in the same number of copies elsewhere', () => {
   }
 });
 
-describe('one pin against a dumb second opinion', () => {
+describe('one pin against a naive reference', () => {
   const pick = <T>(prng: Prng, list: readonly T[]): T => prng.pick(list);
 
   function randomCase(prng: Prng) {
@@ -245,7 +245,7 @@ describe('one pin against a dumb second opinion', () => {
     };
   }
 
-  test('5,000 cases', () => {
+  test('the planner agrees with it in 5,000 random cases', () => {
     for (let seed = 1; seed <= 5000; seed++) {
       const one = randomCase(createPrng(seed));
       const { pin } = one;

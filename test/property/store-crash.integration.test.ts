@@ -149,7 +149,7 @@ async function run(disk: MemoryDisk, steps: readonly Step[]): Promise<Run> {
   }
 }
 
-test('the power goes at every operation of the work', async () => {
+test('the store recovers from a power cut at every operation', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const steps = scenario(seed);
     const prng = createPrng(seed);
@@ -172,7 +172,7 @@ test('the power goes at every operation of the work', async () => {
   }
 });
 
-test('and again at every operation of the recovery', async () => {
+test('the store recovers from a second power cut at every operation of its recovery', async () => {
   for (let seed = 20; seed <= 23; seed++) {
     const steps = scenario(seed);
     const prng = createPrng(seed);

@@ -36,7 +36,7 @@ function live(dir: string, rounds: number): Promise<Life> {
   });
 }
 
-test('kill -9 in the midst of writing, again and again', () =>
+test('the store survives repeated kill -9 during writes', () =>
   withFolder(async (dir) => {
     let [index, term] = [0, 0];
     for (let round = 0; round < 5; round++) {

@@ -66,7 +66,7 @@ test("Chromium shows Django's static files, and sends boto3's forms", async () =
   }
 });
 
-test('s3cmd', async () => {
+test('s3cmd works with the S3 port', async () => {
   const { host } = new URL(target.url);
   const s3cmd = async (line: string) =>
     (await run`s3cmd --no-ssl --host ${host} --host-bucket ${host} ${line.split(' ')}`).stdout;
@@ -86,7 +86,7 @@ test('s3cmd', async () => {
   expect(await visit('/s3cmd/b.txt')).toBe(403);
 });
 
-test('mc', async () => {
+test('mc works with the S3 port', async () => {
   const mc = async (line: string) => (await run`mc ${line.split(' ')}`).stdout;
   const share = async (line: string) => JSON.parse(await mc(`--json share ${line}`)).share;
   await mc(`alias set bw ${target.url} ${target.key.accessKeyId} ${target.key.secretAccessKey}`);
@@ -123,7 +123,7 @@ test('s3fs keeps the modes of folders, in a public bucket too', async () => {
   expect(xmlTexts(await sendS3(target, 'GET /s3fs'), 'Key')).toEqual([]);
 });
 
-test("AWS's SDK for JavaScript", async () => {
+test("AWS's SDK for JavaScript works with the S3 port", async () => {
   const s3 = new S3({ endpoint: target.url, region: 'us-east-1', credentials: { ...target.key } });
   onTestFinished(() => s3.destroy());
   const object = { Bucket: 'sdk', Key: 'a.txt' };

@@ -168,7 +168,7 @@ test('files that read foreign bytes are fuzzed, or say whose bytes they are', ()
   expect(Object.values(fuzzed).filter((name) => !isFuzzed(name))).toEqual([]);
 });
 
-test('so are the decoders of `wire`', () => {
+test('the decoders of `wire` are fuzzed', () => {
   const names = sources
     .filter(({ path }) => path.startsWith('wire/'))
     .flatMap(({ text }) => [...text.matchAll(/^export (?:function|const) ((?:decode|parse)\w+)/gm)])
@@ -177,7 +177,7 @@ test('so are the decoders of `wire`', () => {
   expect(names.filter((name) => !isFuzzed(name))).toEqual([]);
 });
 
-test('and the schemas of all that nodes ask, answer and sign', () => {
+test('the schemas of all requests, answers and signed records are fuzzed', () => {
   const call = /\bdecode(?:NodeMessage|Statement)\(\s*[^,()]+,\s*(\w+)/g;
   const names = sources
     .filter(({ path }) => !path.startsWith('wire/'))

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { assert, InvariantError, present, unreachable } from '../../../src/base/assert.ts';
 
-test('assert throws what it was told, for falsy values only', () => {
+test('assert throws its message, and only for falsy values', () => {
   for (const fine of [true, 1, 'a', {}, []]) expect(() => assert(fine, 'x')).not.toThrow();
   for (const broken of [false, 0, '', null, undefined, Number.NaN])
     expect(() => assert(broken, 'the sky holds')).toThrow('invariant broken: the sky holds');

@@ -7,7 +7,7 @@ import {
   withoutCode,
 } from '../../../src/base/error.ts';
 
-test('an AgentError stays itself', () => {
+test('an AgentError is passed on unchanged', () => {
   const error = new AgentError('conflict', 'is at version 4');
   expect(asAgentError(error)).toBe(error);
   expect(error.name).toBe('AgentError');
@@ -21,7 +21,7 @@ test('anything else becomes internal and keeps its cause', () => {
   expect(asAgentError(undefined)).toMatchObject({ code: 'internal', message: 'undefined' });
 });
 
-test('the text of an error is its message, of anything else the thing itself', () => {
+test('the text of an error is its message, and other values are converted to text', () => {
   expect(errorText(new TypeError('no such thing'))).toBe('no such thing');
   expect(errorText('text')).toBe('text');
   expect(errorText(undefined)).toBe('undefined');

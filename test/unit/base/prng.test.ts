@@ -75,7 +75,7 @@ describe('distribution', () => {
   });
 });
 
-describe('the rest of its surface', () => {
+describe('the other methods', () => {
   test('int and range stay inside, chance keeps its odds', () => {
     const prng = createPrng(4);
     let heads = 0;

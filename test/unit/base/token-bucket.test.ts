@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { refill } from '../../../src/base/token-bucket.ts';
 
-test('one comes back at each pause, and a part of it before', () => {
+test('one token returns after each pause, and a fraction of one before that', () => {
   const allowance = { left: 1, countedMs: 1000 };
   refill(allowance, 4, 200, 1100);
   expect(allowance).toEqual({ left: 1.5, countedMs: 1100 });
@@ -9,7 +9,7 @@ test('one comes back at each pause, and a part of it before', () => {
   expect(allowance).toEqual({ left: 2.5, countedMs: 1300 });
 });
 
-test('no more comes back than the most, however long it takes', () => {
+test('the bucket never fills beyond its maximum', () => {
   const allowance = { left: 1, countedMs: 0 };
   refill(allowance, 4, 200, 3_600_000);
   allowance.left -= 1;
@@ -23,7 +23,7 @@ test('a debt is paid back first', () => {
   expect(allowance.left).toBe(0.5);
 });
 
-test('a pause that is another one now counts for the time since the last refill', () => {
+test('a changed pause applies to the time since the last refill', () => {
   const allowance = { left: 0, countedMs: 0 };
   refill(allowance, 4, 100, 100);
   refill(allowance, 4, 1000, 600);

@@ -42,7 +42,7 @@ test('the secret is made once; a second one is a conflict and changes nothing', 
   expect(catalog.recomputedDigest()).toBe(catalog.digest());
 });
 
-test('a member has one daemon; the newest address counts; who is no member has none', () => {
+test('a member has one daemon, at its newest address, and a non-member has none', () => {
   const { db, run, catalog } = benchWith('a', 'b');
   run(found);
   expect(run(daemon('a', 9096))).toMatchObject({ ok: true });

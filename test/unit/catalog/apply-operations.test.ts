@@ -112,7 +112,7 @@ test('a catalog of the first schema gets the tables that it lacks', () => {
   expect(db.prepare('PRAGMA user_version').get()).toEqual({ user_version: schemaVersion });
 });
 
-test('one member at a time has the turn to stop: the next names the turn that it replaces', () => {
+test('one member at a time has the stop reservation, and the next names the one it replaces', () => {
   const { run, db, configure } = withMembers('p1', 'p2', 'p3');
   const reserve = (peer: string, expectedVersion: number): Command => ({
     type: 'stop.reserve',
@@ -140,7 +140,7 @@ test('one member at a time has the turn to stop: the next names the turn that it
   expect(operations(db).stopping).toBeNull();
 });
 
-test('a release under the key of one turn takes no later one along, however late it comes', () => {
+test('a late repeat of a release does not end a later reservation', () => {
   const { run, db } = withMembers('p1');
   const reserve = (expectedVersion: number) =>
     run({ type: 'stop.reserve', peer: 'p1', forMs: 1000, expectedVersion });

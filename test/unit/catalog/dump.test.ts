@@ -37,7 +37,7 @@ describe('dump and restore', () => {
     expect(Buffer.concat([...copy.dump()]).equals(Buffer.concat([...catalog.dump()]))).toBe(true);
   });
 
-  test('take a row that outgrew its entry: a text in it was no UTF-8', () => {
+  test('restore a row that has outgrown its entry, because its text was not UTF-8', () => {
     const { data } = createBench().log.command(put('k', { text: 'A'.repeat(900_000) }));
     const bytes = Uint8Array.from(data);
     bytes.fill(0xff, bytes.indexOf(65, 200), bytes.lastIndexOf(65) + 1);
@@ -59,7 +59,7 @@ describe('dump and restore', () => {
     expect(copy.recomputedDigest()).toBe(catalog.digest());
   });
 
-  test('however the stream is cut into chunks', () => {
+  test('work however the stream is cut into chunks', () => {
     const { catalog } = filled();
     const bytes = Buffer.concat([...catalog.dump()]);
     for (const size of [1, 7, 1000]) {

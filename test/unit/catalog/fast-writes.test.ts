@@ -10,7 +10,7 @@ import { type Command, decodeResult, type Envelope } from '../../../src/wire/com
 import { readIndexWrites } from '../../../src/wire/index-write.ts';
 import { createBench, put, sessionA, sessionB } from './log-writer.ts';
 
-test('the short way and the decoder agree', () => {
+test('the fast path and the decoder agree', () => {
   const prng = createPrng(3);
   const limits = { sessionSequencesMax: 16, sessionEntriesMax: 200, sweepEntries: 8 };
   const [short, long] = [createBench(limits), createBench(limits)];
@@ -58,7 +58,7 @@ test('the short way and the decoder agree', () => {
   expect(short.catalog.changedRows()).toEqual(long.catalog.changedRows());
 });
 
-test('results of more sessions than stay in memory', () => {
+test('results are kept for more sessions than stay in memory', () => {
   const { catalog, log, apply } = createBench({ sessionSequencesMax: 4 });
   const sessions = Array.from({ length: 40 }, (_, n) => n.toString(16).padStart(32, '0'));
   for (const session of sessions) apply(log.open(session));

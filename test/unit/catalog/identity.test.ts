@@ -42,7 +42,7 @@ const revoke = (peer: string, floor: number): Command => ({
   reason: '',
 });
 
-test('a token counts once, and for the same key it is the same use, also later', () => {
+test('a token is used once, and a repeat with the same key counts as that use', () => {
   const { run, db, catalog } = setUp();
   expect(run(put())).toMatchObject({ ok: true });
   expect(run(put())).toMatchObject({ ok: false, code: 'conflict' });
@@ -53,7 +53,7 @@ test('a token counts once, and for the same key it is the same use, also later',
   expect(catalog.digest()).toBe(catalog.recomputedDigest());
 });
 
-test('an unknown one, another secret, and one whose time is over', () => {
+test('an unknown token, a wrong secret and an expired token are refused', () => {
   const { run, db } = setUp();
   run(put());
   expect(run(use('p1', 'b'))).toMatchObject({ ok: false, code: 'token-wrong' });
@@ -81,7 +81,7 @@ test('the oldest token makes room; a revocation never does', () => {
   expect(ask(db, 'revocations.list')).toMatchObject({ revocations: [{ peer: 'p1', floor: 5 }] });
 });
 
-test('generations rise in the whole cluster; who leaves keeps none of its rights', () => {
+test('generations rise across the cluster, and a member that leaves loses its rights', () => {
   const { run, db, catalog } = setUp({ ...catalogLimits, certificatesMax: 2 });
   const certify = (peer: string, generation: number): Command => ({
     type: 'certificate.put',

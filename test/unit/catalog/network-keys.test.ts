@@ -97,7 +97,7 @@ test('only so many are accepted at once', () => {
   expect(run(add(networkKeysMax, next))).toMatchObject({ ok: true });
 });
 
-test('a pause stops the leader, not a person', () => {
+test("a pause stops the leader's own steps, but not an operator's", () => {
   const { run, states } = setUp();
   run(add(1, 2));
   run({ type: 'pause.set', owner: 'ann', reason: '', expiresAtMs: null });

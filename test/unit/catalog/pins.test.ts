@@ -26,7 +26,7 @@ describe('pins', () => {
     expect(ask(db, 'pins.get', { cid: c1 })).toBeNull();
   });
 
-  test('a change keeps what it leaves out, whoever asks', () => {
+  test('a change keeps the fields that it leaves out', () => {
     const { db, run, catalog } = createBench();
     const pinNow = () => ask(db, 'pins.get', { cid: c1 });
     const endMs = 1_800_000_000_000;
@@ -44,7 +44,7 @@ describe('pins', () => {
     expect(catalog.recomputedDigest()).toBe(catalog.digest());
   });
 
-  test('a pin whose time is over keeps nothing, least of all its end', () => {
+  test('a change of an expired pin keeps neither its expiry nor its other settings', () => {
     const { db, run } = createBench();
     const atMs = 1_700_000_000_000;
     run(pinPut(c1, { min: 1, max: 1, labels: { team: 'a' }, expiresAtMs: atMs }), { atMs: 1 });
@@ -66,7 +66,7 @@ describe('pins', () => {
     expect(catalog.digest()).toBe(catalog.recomputedDigest());
   });
 
-  test('a batch tells what its commands told', () => {
+  test('a batch returns the results of its commands', () => {
     const { run } = createBench();
     const commands = [pinPut(c1, { min: 1 }), pin(cidOf(2))];
     const value = { versions: [2, 2], values: [{ min: 1, max: 3 }, null] };
@@ -91,7 +91,7 @@ describe('pins', () => {
     expect(catalog.recomputedDigest()).toBe(catalog.digest());
   });
 
-  test('with a pin goes what is said of its content, but not what somebody wrote himself', () => {
+  test('removing a pin removes its derived metadata, but not rows that a user wrote', () => {
     const { db, run, catalog } = createBench();
     const described = (cid: string, name: string) => {
       const what = { cid, name, bytes: 1, blocks: 1, files: 1, directory: false, labels: {} };

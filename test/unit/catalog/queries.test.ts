@@ -278,7 +278,7 @@ test.each([
   expect(step?.detail).toContain(`INDEX ${index}`);
 });
 
-test('many pins: a page and the totals cost the page', () => {
+test('with many pins, a page and the totals cost no more than the page', () => {
   const db = new DatabaseSync(':memory:');
   const catalog = openCatalog(db);
   db.exec(`INSERT INTO pins

@@ -31,7 +31,7 @@ test('its removals are forgotten, and pins that end soon end later', () => {
   expect(catalog.digest()).toBe(catalog.recomputedDigest());
 });
 
-test('however many they are', () => {
+test('the fix-up handles any number of pins and tombstones', () => {
   const { db, run, catalog } = createBench();
   const cids = Array.from({ length: 2500 }, (_, i) => cidOf(i));
   for (let at = 0; at < cids.length; at += 500) {

@@ -26,7 +26,7 @@ async function* parts(breaks = false) {
   yield Buffer.from('two');
 }
 
-test("a killed one is in nobody's way, and goes once it is old", async () => {
+test('the draft of a killed write blocks no other write, and is deleted once it is old', async () => {
   const path = join(dir, 'out');
   const [young, old] = ['a', 'b'].map((digit) => `${path}.${digit.repeat(16)}.part`) as [
     string,
@@ -40,7 +40,7 @@ test("a killed one is in nobody's way, and goes once it is old", async () => {
   expect([existsSync(young), existsSync(old)]).toEqual([true, false]);
 });
 
-test('one that breaks off leaves nothing', async () => {
+test('a write that breaks off leaves no file', async () => {
   const written = writeFileWhole(join(dir, 'out'), parts(true), () => undefined);
   await expect(written).rejects.toThrow('the line broke');
   expect(readdirSync(dir)).toEqual([]);

@@ -20,7 +20,7 @@ test.each([
   expect(clientOf({ token: 'named' }, { ...io, env }).url).toBe(url);
 });
 
-test('the token in a folder goes to whoever has the folder, and to no other user at the port', async (context) => {
+test("a folder's token is sent to the folder's agent, and to no other user's at that port", async (context) => {
   needs('/proc', context);
   const data = mkdtempSync(join(tmpdir(), 'bellwether-owner-'));
   writeFileSync(join(data, 'http.token'), 'secret\n');
@@ -52,7 +52,7 @@ test('the token in a folder goes to whoever has the folder, and to no other user
   }
 });
 
-test('a file of another user is told with its owner and what to do', () => {
+test("another user's file is reported with its owner and the remedy", () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-owner-'));
   const isRoot = process.geteuid?.() === 0;
   const path = isRoot ? join(dir, 'node.json') : '/etc/passwd';

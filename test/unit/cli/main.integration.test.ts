@@ -49,7 +49,7 @@ test('the join token, and with it the network key, is not in the list of process
   }
 });
 
-test('the same join again uses no token and goes on as the first one did', async () => {
+test('a repeated join uses no token, and continues like the first', async () => {
   const data = mkdtempSync(join(tmpdir(), 'bellwether-main-'));
   const again = (text: string, ...more: string[]) => {
     const args = [program, 'join', text, '--name', 'w9', '--data', data, ...more];
@@ -93,7 +93,7 @@ const withoutSystemd = `
   syncBuiltinESMExports();
 `;
 
-test('a service that can not be is told first', () => {
+test('join --service fails before it uses the token if no service can be installed', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-main-'));
   const data = join(dir, 'w1');
   const flags = ['--import', `data:text/javascript,${encodeURIComponent(withoutSystemd)}`];
@@ -121,7 +121,7 @@ const systemdIn = (dir: string) => `
   syncBuiltinESMExports();
 `;
 
-test('the first master becomes a service, too, where that can be', () => {
+test('the first master can be installed as a service too', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-main-'));
   const data = join(dir, 'm1');
   // The only program on PATH is a systemctl that records its arguments.
@@ -158,7 +158,7 @@ test('the first master becomes a service, too, where that can be', () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-test('what it tells a person to type starts the program as they did', () => {
+test('the commands that it suggests start the program as the user did', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-main-'));
   const cwd = dirname(program);
   const args = ['main.ts', 'init', '--name', 'm1', '--data', join(dir, 'm1')];

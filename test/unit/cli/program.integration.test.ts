@@ -101,7 +101,7 @@ const page = {
   },
 };
 
-describe('commands that look', () => {
+describe('commands that only read', () => {
   test('status and members as text and as JSON', async () => {
     agent.status = async () => page as unknown as StatusPage;
     const text = await run(['status']);
@@ -124,7 +124,7 @@ describe('commands that look', () => {
     expect(JSON.parse((await run(['members', '--json'])).out)).toHaveLength(2);
   });
 
-  test('leader ends with 5 if nobody leads', async () => {
+  test('leader exits with code 5 if no node leads', async () => {
     const { out } = await run(['leader']);
     expect(out).toContain('master-1 (master) leads in term 3');
     // Most ports answer on their own machine alone.
@@ -180,7 +180,7 @@ describe('maintenance', () => {
     expect(out).toBe('worker-1 is draining: how many pins rely on it is not known\n');
   });
 
-  test('in a paused cluster nobody waits for copies that are not made', async () => {
+  test("in a paused cluster, a drain does not wait for copies that won't be made", async () => {
     const { operations } = agent;
     const { drainState } = operations;
     operations.drainsFor = Number.POSITIVE_INFINITY;
@@ -200,7 +200,7 @@ describe('maintenance', () => {
     expect(operations.asked).not.toContainEqual(expect.objectContaining({ leave: true }));
   });
 
-  test('leave drains first if told to, forget spares the living', async () => {
+  test('leave drains first if asked to, and forget refuses a running member', async () => {
     expect((await run(['leave', '--drain', '--json'])).code).toBe(0);
     expect(agent.operations.asked.map((one) => Object.keys(one as object)[0])).toEqual([
       'drain',
@@ -237,7 +237,7 @@ describe('maintenance', () => {
     expect((await operations.drainState('master-1')).draining).toBe(true);
   });
 
-  test('who waits is not sent away by a lead that moves', async () => {
+  test('a command that waits survives a change of leader', async () => {
     const { operations } = agent;
     const { drainState, safeToStop } = operations;
     const failures = ['not-leader', 'outcome-unknown'] as const;
@@ -290,7 +290,7 @@ describe('maintenance', () => {
     expect((await run(['resume'])).code).toBe(3);
   });
 
-  test('safe-to-stop ends with the reasons', async () => {
+  test('safe-to-stop prints its reasons when it refuses', async () => {
     expect((await run(['safe-to-stop'])).code).toBe(0);
     expect((await run(['safe-to-stop', '--reserve'])).out).toContain('nobody else for 60 s');
     agent.operations.safety = { safe: true, reserved: false, reasons: [] };
@@ -304,7 +304,7 @@ describe('maintenance', () => {
     ]);
   });
 
-  test('safe-to-stop on an agent that has not joined ends with 9 and says so', async () => {
+  test('safe-to-stop on an agent that has not joined exits with code 9, and says why', async () => {
     agent.operations.safeToStop = async () => {
       throw new AgentError('unavailable', 'the agent has not joined: no peer answers');
     };
@@ -313,7 +313,7 @@ describe('maintenance', () => {
       expect(await run(['safe-to-stop', ...options])).toMatchObject({ code: 9, err: told });
   });
 
-  test('why', async () => {
+  test('why and why-not explain an election, and refuse an unknown term', async () => {
     expect((await run(['why-not', 'worker-1'])).out).toContain(
       'worker-1 does not lead: the winner has a higher rank',
     );
@@ -373,7 +373,7 @@ describe('content', () => {
     expect(agent.stored.size).toBe(0);
   });
 
-  test('pins whose copies no leader tells of have an unknown number, not none', async () => {
+  test("without a leader's report, the number of copies is unknown, and not zero", async () => {
     const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
     expect((await run(['pin', 'add', cid, '--name', 'a'])).code).toBe(0);
     const { pin } = agent;
@@ -399,7 +399,7 @@ describe('content', () => {
     expect(readFileSync(one, 'utf8')).toBe('one');
   });
 
-  test('what is not there is 3', async () => {
+  test('a missing file, pin or entry gives exit code 3', async () => {
     const missing = await run(['add', join(folder, 'nowhere')]);
     expect([missing.code, missing.err]).toEqual([
       3,
@@ -430,7 +430,7 @@ test('pins: add, ls, status, rm', async () => {
   expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: 4 });
 });
 
-test('pins: a copy that is old, or age unknown, is told as such', async () => {
+test('pins: an answer from an old catalog, or one of unknown age, has a warning', async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid]);
   const { freshness } = agent;
@@ -457,7 +457,7 @@ test('pins: labels and an end are set, shown, kept and taken away', async () => 
   expect(await shown()).toContain('\nlabels team=b\n\n');
 });
 
-test('pins: who pins what somebody else pinned for a while hears that it ends', async () => {
+test('pins: pinning a CID that has an expiry says that it expires', async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid, '--expire-in', '30d']);
   expect((await run(['pin', 'add', cid])).out).toMatch(
@@ -469,14 +469,14 @@ test('pins: who pins what somebody else pinned for a while hears that it ends', 
   expect(JSON.parse(stays.out)).toMatchObject({ version: 5, expiresAt: null });
 });
 
-test('pins: a duration counts by the clocks of the cluster, not by that of whoever asks', async () => {
+test("pins: a duration counts by the cluster's clocks, not by the caller's", async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   agent.clusterWallMs = () => Date.parse('2199-01-01T00:00:00Z');
   const { out } = await run(['pin', 'add', cid, '--expire-in', '12h', '--json']);
   expect(JSON.parse(out)).toMatchObject({ expiresAt: '2199-01-01T12:00:00.000Z' });
 });
 
-test('pins: one that is made is told, even if nothing more can be said of it', async () => {
+test("pins: a new pin is reported even if its status can't be read", async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   agent.pin = () => Promise.reject(new AgentError('internal', 'a broken catalog'));
   expect(await run(['pin', 'add', cid])).toMatchObject({
@@ -523,7 +523,7 @@ describe('index', () => {
     expect((await run([...get, '--unless-version', '3'])).code).toBe(3);
   });
 
-  test('get ends with 9 if no other version came in time, with 3 if no entry did', async () => {
+  test('get exits with 9 if no other version came in time, and with 3 if no entry did', async () => {
     const { freshness } = agent;
     const now = performance.now.bind(performance);
     let passedMs = 0;
@@ -612,7 +612,7 @@ test.each([[['verify']], [['vrify', 'old.backup']]])(
   },
 );
 
-test('a backup without the blocks of some pins is kept, and ends as one to be repeated', async () => {
+test("a backup that lacks some pins' blocks is kept, and its exit code asks for a repeat", async () => {
   const bytes = await lackingBackup(folder);
   agent.recovery.backup = async () => bytes;
   const file = join(folder, 'cluster.backup');
@@ -691,7 +691,7 @@ describe('exit codes', () => {
     expect(err).toMatch(/^bellwether: /);
   });
 
-  test('no agent is 8, a wrong token is 6, help is 0', async () => {
+  test('exit codes are 8 without an agent, 6 for a wrong token and 0 for help', async () => {
     const none = await run(['status', '--url', 'http://127.0.0.1:1']);
     expect([none.code, none.err]).toEqual([8, expect.stringContaining('no agent answers')]);
     const put = ['index', 'put', 'embeddings', 'k', '{}'];
@@ -729,7 +729,7 @@ test('a token may end with a newline, as files and secrets do; an empty one is n
   expect((await run(put, { BELLWETHER_TOKEN: '\n', BELLWETHER_DATA: folder })).code).toBe(0);
 });
 
-test("a stranger is not sent the token of this machine's agent, and the refusal says so", async () => {
+test("this machine's token is not sent to another server, and the refusal says so", async () => {
   writeFileSync(join(folder, 'http.token'), `${token}\n`);
   const sent: (string | undefined)[] = [];
   const stranger = createServer((request, reply) => {

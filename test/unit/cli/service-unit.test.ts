@@ -85,7 +85,7 @@ test('variables that configure the agent go along, those of commands and the tok
   ]);
 });
 
-test('that no service can be installed is told, with the way out', () => {
+test('if no service can be installed, the error names the remedy', () => {
   const [running, absent] = [import.meta.dirname, join(import.meta.dirname, 'absent')];
   const noSystemd = { running: absent, units: running };
   expect(() => checkService('join', noSystemd)).toThrow(/join without --service.* no token used/);
@@ -125,7 +125,7 @@ async function installWhere(looks: readonly boolean[], env: Service['env'] = {})
   }
 }
 
-test('a service that runs already is said to go on with its former options', async () => {
+test('a service that already runs is reported as keeping its old options', async () => {
   const { said, asked } = await installWhere([true]);
   expect(said).toMatch(/of its last start; .*: systemctl restart bellwether-w1\.service\n$/);
   expect(asked).toEqual([
@@ -135,7 +135,7 @@ test('a service that runs already is said to go on with its former options', asy
   ]);
 });
 
-test('a service is said to run when it still does after some seconds', async () => {
+test('a service is reported as running only if it still runs after some seconds', async () => {
   const log = 'journalctl -u bellwether-w1.service';
   const stays = await installWhere([false, true, true, true, true, true]);
   expect(stays.said).toBe(`bellwether-w1.service runs; its log: ${log}\n`);

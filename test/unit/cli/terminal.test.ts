@@ -131,7 +131,7 @@ test('add takes labels and prints only the CID, and pin rm takes several', async
   expect((await run(['pin', 'rm', first, cid])).out).toBe(`unpinned ${first}\nunpinned ${cid}\n`);
 });
 
-test('a minimum beyond the number of nodes is told at once', async () => {
+test('a minimum above the number of nodes is reported at once', async () => {
   const { run, write } = await commandLine();
   const { code, err } = await run(['add', write('a.txt'), '--min', '5']);
   expect([code, err]).toEqual([0, expect.stringContaining('5 copies need 5 masters or workers')]);

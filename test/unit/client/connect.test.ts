@@ -12,7 +12,7 @@ test('a command about this node stays with the first agent that answers', async 
   await agents.close();
 });
 
-test('a refusal is told at once, and an unknown outcome is asked for again', async () => {
+test('a refusal is reported at once, and a request with an unknown outcome is repeated', async () => {
   const { url, seen } = await agent([refuse('no-quorum', 503), hangUp, answer({ version: 1 })]);
   const client = connect({ url });
   await expect(client.putPin({ cid: 'a' })).rejects.toMatchObject({ code: 'no-quorum' });

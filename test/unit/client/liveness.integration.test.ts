@@ -13,7 +13,7 @@ const once = { retryMs: 0, liveness: short };
 const alive = answer({ alive: true });
 const entry = { type: 'embeddings', key: 'k', body: {} } as const;
 
-describe('an agent that says nothing any more', () => {
+describe('an agent that has gone silent', () => {
   test('a read ends as hung, and says what to look at', async () => {
     const client = clientOf(await listen(createTcp()), once);
     const failure = await client.getStatus().catch((thrown: unknown) => thrown);
@@ -80,7 +80,7 @@ describe('an agent that says nothing any more', () => {
   });
 });
 
-describe('what is no agent', () => {
+describe('a server that is no agent', () => {
   test.each<[string, Server]>([
     ['another protocol', createTcp((socket) => void socket.end('SSH-2.0-OpenSSH_9.6\r\n'))],
     ['a page', createServer((_, reply) => void reply.end('<html>'))],

@@ -54,7 +54,7 @@ const append: Message = {
 };
 const pledged = { ...fresh, term: 2, vote: 'b', before: { term: 1, vote: 'a' } };
 
-test('a pledge leaves once the vote is durable, and the leader is followed on', () => {
+test('an advance vote is sent once it is durable, and the voter keeps following its leader', () => {
   const core = start(fresh);
   hear(core, 'a', append);
   const asked = hear(core, 'b', askOf(2));
@@ -69,7 +69,7 @@ test('a pledge leaves once the vote is durable, and the leader is followed on', 
   expect(hear(core, 'b', askOf(2))).toMatchObject({ persist: [], messages: [{ message: reply }] });
 });
 
-test('who is in a later term than the consenting leader pledges nothing: its log may hold more', () => {
+test('a voter in a later term than the consenting leader casts no advance vote', () => {
   const asked = hear(start({ ...fresh, term: 2, vote: 'a' }), 'b', askOf(3));
   expect(asked.persist).toEqual([]);
   expect(asked.messages).toMatchObject([
@@ -78,7 +78,7 @@ test('who is in a later term than the consenting leader pledges nothing: its log
   expect(asked.messages[0]?.message).not.toHaveProperty('pledged');
 });
 
-test('the new leader is followed without a write, a vote against the old one is written', () => {
+test('following the new leader needs no write, but a vote against the old one does', () => {
   const heard = hear(start(pledged), 'b', { ...append, term: 2 });
   expect(heard.persist).toEqual([]);
   expect(heard.messages).toMatchObject([{ message: { type: 'append-reply', ok: true, term: 2 } }]);
@@ -91,7 +91,7 @@ test('the new leader is followed without a write, a vote against the old one is 
   expect(hear(start(pledged), 'a', vote).persist).toMatchObject([{ hardState: { vote: 'b' } }]);
 });
 
-test('after a restart the term is that of the log, if that has reached the pledged one', () => {
+test("after a restart the term is the log's, if the log has reached the advance vote's", () => {
   const termOf = (core: Consensus) => core.status({ monoMs: 0, skippedMs: 0 }).term;
   expect(termOf(start(pledged))).toBe(1);
   expect(termOf(start(pledged, logOf(voters, [[1, { voters }], [2]])))).toBe(2);

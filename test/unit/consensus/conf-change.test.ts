@@ -117,7 +117,7 @@ describe('a change of role', () => {
     expect(cluster.status('a').configuration.voters).toHaveLength(3);
   });
 
-  test('a leader keeps the right to lead; another rank it may have', () => {
+  test("a leader's record may change its rank, but not lose the right to lead", () => {
     const cluster = formed(three);
     cluster.run(2000);
     const refs = ['leecher', 'witness', 'worker'].map((role) => setRole(cluster, 'b', 'a', role));
@@ -170,7 +170,7 @@ describe('a full cluster', () => {
     return cluster;
   }
 
-  test('takes nobody more, but what is new of its members', () => {
+  test('admits no further member, but still takes changes of its members', () => {
     const cluster = full();
     const refs = [certificateOf('x', 'leecher'), certificateOf('l7', 'worker')].map((member) =>
       cluster.ask('a', { type: 'reconfigure', change: { type: 'admit', member } }),

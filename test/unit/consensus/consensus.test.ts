@@ -56,7 +56,7 @@ describe('messages that do not belong here', () => {
     expect(core.status(now)).toMatchObject({ term: 0, leader: null });
   });
 
-  test('who may not lead is not followed', () => {
+  test('a node that may not lead is not followed', () => {
     const core = createConsensus(options('a'));
     const certificate = certificateOf('b', 'leecher');
     core.step(now, { type: 'message', from: 'b', certificate, message: heartbeat });
@@ -143,7 +143,7 @@ describe('proposals', () => {
     ]);
   });
 
-  test('what the leader objects to is refused wherever it was asked, and is not in the log', () => {
+  test('a proposal that the leader objects to is refused on every node, and is not logged', () => {
     const objection = (command: Uint8Array) =>
       Buffer.from(command).toString() === 'bad'
         ? { code: 'needs-confirmation' as const, detail: 'why' }
@@ -176,7 +176,7 @@ describe('proposals', () => {
 });
 
 describe('a store that failed', () => {
-  test('ends the lead and the vote', () => {
+  test("ends the node's leadership and its right to vote", () => {
     const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
     cluster.step(cluster.node('a'), { type: 'store-failed', detail: 'EIO' });
     expect(cluster.status('a')).toMatchObject({ state: 'follower', acting: false });
@@ -207,7 +207,7 @@ test('equal index and term with another hash is corruption: named, and no vote a
   expect(cluster.leader()).toBeNull();
 });
 
-test('an opening of a term that nobody can read is corruption, not the end of every replica', () => {
+test('an unreadable first entry of a term counts as corruption, and crashes no replica', () => {
   const core = createConsensus(options('a'));
   const certificate = certificateOf('b', 'master');
   const previousHash = chainStart;

@@ -24,7 +24,7 @@ test.each<[string | null, Partial<LocalConditions>]>([
   expect(cluster.status('b').cannotLeadReason).toBeNull();
 });
 
-test('a leader whose daemons are down resigns; where all are down, one goes on and says so', () => {
+test('a leader whose daemons are down resigns, unless those of all nodes are down', () => {
   const resigned: string[] = [];
   const cluster = formed(
     { a: 'master', b: 'worker', c: 'worker' },
@@ -45,7 +45,7 @@ test('a leader whose daemons are down resigns; where all are down, one goes on a
   expect(resigned).toEqual(['a: unhealthy']);
 });
 
-test('where all keep coming and going a lost leader is replaced as fast as ever', () => {
+test('a lost leader is replaced as fast as usual when all nodes flap', () => {
   const lostMs = (facts: Partial<LocalConditions>): number => {
     const cluster = formed({ a: 'master', b: 'worker', c: 'worker' }, { timing });
     for (const id of ['a', 'b', 'c']) tell(cluster, id, facts);

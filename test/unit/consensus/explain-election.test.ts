@@ -79,7 +79,7 @@ describe('one disqualifier, one code', () => {
     ['lost', 'b', { ...won, won: false }],
   ])('%s', (code, peer, ballot) => expect(whyNotIn(ballot, peer, true)).toBe(code));
 
-  test('whoever was no voter and may not lead is told its role', () => {
+  test('a non-voter that may not lead gets the reason `role`', () => {
     expect(whyNotIn(won, 'x', false)).toBe('role');
   });
 });
@@ -142,7 +142,7 @@ function ballotsOf(seed: number): Ballot[] {
   return ballots;
 }
 
-test('over simulated elections the recount is what happened, and nobody is told it won', () => {
+test('in simulated elections, the recount matches the outcome and names no false winner', () => {
   const seeds = runsWholeTables ? 120 : 20;
   let wins = 0;
   let losses = 0;

@@ -22,7 +22,7 @@ test('a follower whose disk takes nothing any more grows old although it hears t
   for (const id of ['a', 'b', 'd']) expect(ageOf(cluster, id)).toBeLessThan(2000);
 });
 
-test('a leader that was stopped or slept does not take its copy for new', () => {
+test('a leader that was frozen or suspended does not count its replica as fresh', () => {
   const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
   expect(cluster.leader()?.id).toBe('a');
   expect(ageOf(cluster, 'a')).toBeLessThan(200);
@@ -34,7 +34,7 @@ test('a leader that was stopped or slept does not take its copy for new', () => 
   expect(ageOf(cluster, 'a')).toBeGreaterThan(29_000);
 });
 
-test('a leader without other voters is as new as the question', () => {
+test('the replica of a leader without other voters is never stale', () => {
   const cluster = formed({ a: 'master' });
   expect(ageOf(cluster, 'a', { monoMs: 60_000, skippedMs: 0 })).toBe(0);
 });
@@ -49,7 +49,7 @@ test('a voter that was started anew and knows no leader makes nobody’s copy lo
   expect(ageOf(cluster, 'd')).toBeGreaterThan(39_000);
 });
 
-test('the way of an answer over a slow line counts', () => {
+test('the time that an answer spends on a slow link counts as staleness', () => {
   const cluster = formed({ a: 'master', b: 'worker', c: 'worker', d: 'leecher' });
   cluster.delaying.set('answers', (_, to, { type }) =>
     to === 'd' && type === 'fetch-reply' ? 5000 : 0,

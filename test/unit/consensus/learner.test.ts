@@ -81,7 +81,7 @@ describe('a member without a vote', () => {
   });
 });
 
-test('who was away knows from the first heartbeat that it lacks something', () => {
+test('a member that was away learns from the first heartbeat that it lacks entries', () => {
   const log = logOf(['a', 'b', 'c'], [[1, { voters: ['a', 'b', 'c'] }], [1]]);
   const one = candidateWith(log, []);
   const beat = { round: 1, leaseMs: 500, direct: true, serving: true, rttMs: null, rank: 3000 };
@@ -90,7 +90,7 @@ test('who was away knows from the first heartbeat that it lacks something', () =
   expect(one.staleMs()).toBeNull();
 });
 
-test('a member that asks a thousand times in one turn costs one page, and a stranger none', () => {
+test('a thousand fetches in one turn get one page, and those of a non-member get none', () => {
   const log = logOf(['a', 'b', 'c'], [[1, { voters: ['a', 'b', 'c'] }], [1]]);
   const one = candidateWith(log, []);
   const fetches = (purpose: 'learn' | 'suffix') =>

@@ -44,7 +44,7 @@ describe('mayAct', () => {
     expect(cluster.status('a').term - term).toBeLessThanOrEqual(2);
   });
 
-  test('a leader of one acts without anybody', () => {
+  test('a leader without other voters acts without any acknowledgement', () => {
     const cluster = formed({ a: 'master' });
     cluster.run(60_000);
     expect(cluster.acting()).toEqual(['a']);

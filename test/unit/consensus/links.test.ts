@@ -98,7 +98,7 @@ test.each<[string, [number, Change][], number, number, boolean]>([
   expect(isGone(links, 'a', rttMs, atMs)).toBe(gone);
 });
 
-test('however many peers there were, a new one is watched', () => {
+test("a new peer's link is tracked, however many peers came before", () => {
   const links: Links = new Map();
   onLinkChange(links, 'open', 'opened', 0);
   for (let i = 0; i < 5000; i++) {
@@ -113,7 +113,7 @@ test('however many peers there were, a new one is watched', () => {
   expect(links.size).toBe(2048);
 });
 
-test('who belongs elsewhere may have come over when its link opens again', () => {
+test('a peer of another cluster or epoch loses that mark when its link opens again', () => {
   const links: Links = new Map();
   noteApart(links, 'a', true);
   expect(links.has('a')).toBe(false);

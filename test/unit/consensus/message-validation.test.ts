@@ -73,7 +73,7 @@ test.each(ofVoters)('no voter can use up the terms: elections go on (%#)', (made
   expect(refusals).toMatchObject([{ from: 'b', code: 'impossible-term' }]);
 });
 
-test('voters that were pushed ahead, each by another step, find together again', () => {
+test('voters that were pushed to different terms agree on one leader again', () => {
   const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
   const reply = { type: 'append-reply', ok: false, match: 0, refused: 0, hint: 0 } as const;
   const { certificate } = cluster.node('a');
@@ -113,7 +113,7 @@ test('a new member believes the terms of its cluster, however far somebody has p
   expect(cluster.status(leader).term).toBeGreaterThan(3_000_000);
 });
 
-test('a term that is a little later ends a lead seldom', () => {
+test('repeated messages with a slightly later term rarely depose a leader', () => {
   const cluster = formed({ a: 'master', b: 'worker', c: 'worker', l: 'leecher' });
   const before = cluster.status('a').term;
   for (let i = 0; i < 200; i++) {

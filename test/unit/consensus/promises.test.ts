@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { PromiseTable } from '../../../src/consensus/promises.ts';
 
 describe('PromiseBook', () => {
-  test('binds against everybody but the leader it was made to', () => {
+  test('binds against every node but the leader that it was made to', () => {
     const book = new PromiseTable();
     book.acknowledge('a', 3, 1000, 555);
     expect(book.remainingMs('b', null, 1100)).toBe(455);
@@ -11,7 +11,7 @@ describe('PromiseBook', () => {
     expect(book.remainingMs('b', null, 1555)).toBe(0);
   });
 
-  test('never ends earlier than it was said', () => {
+  test('never ends earlier than it was promised', () => {
     const book = new PromiseTable();
     book.acknowledge('a', 3, 1000, 555);
     book.acknowledge('a', 3, 1010, 100);

@@ -172,7 +172,7 @@ describe('replication', () => {
     expect(cluster.status('c').appliedIndex).toBe(cluster.status('a').commitIndex);
   });
 
-  test('who cut what it had confirmed gets it again', () => {
+  test('a follower that has cut entries which it had confirmed gets them again', () => {
     const voters = ['a', 'b', 'c'];
     const log = logOf(voters, [[1, { voters }], [1], [1]]);
     const { hear, waitUntil, status } = candidateWith(log, ['b']);

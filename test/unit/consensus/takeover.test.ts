@@ -12,7 +12,7 @@ function raise(cluster: Cluster, id: string, rank: number): void {
 }
 
 describe('take-over', () => {
-  test('goes by the member record on all nodes, whatever a certificate still says', () => {
+  test('goes by the member record on all nodes, whatever an old certificate says', () => {
     const cluster = formed(three, { timing });
     raise(cluster, 'c', 2001);
     raise(cluster, 'b', 2003);

@@ -192,7 +192,7 @@ describe('nextVoters', () => {
     );
   });
 
-  test('brings nobody back who went along with another', () => {
+  test('does not promote again a voter that was demoted along with a removed one', () => {
     fc.assert(
       fc.property(clusters, fc.nat(), ({ members, states }, nth) => {
         const all = membersOf(members.join(' '));

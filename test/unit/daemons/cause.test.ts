@@ -9,7 +9,7 @@ test('the last line counts, blank ones do not', () => {
   expect(lastOutput([])).toBeNull();
 });
 
-test('an error with its causes and stacks is told from the outermost to the innermost', () => {
+test('an error with causes and stacks is reported from the outermost to the innermost', () => {
   const lines = [
     '2026-11-28T05:54:18.936Z\tINFO\tconfig\tloading configuration from http://127.0.0.1/x',
     'cluster.listen_multiaddress is undefined',
@@ -24,7 +24,7 @@ test('an error with its causes and stacks is told from the outermost to the inne
   );
 });
 
-test('a log line before a stack is told alone', () => {
+test('a log line before a stack is reported without the stack', () => {
   const line = '2026-11-28T05:54:18.936Z\tERROR\tcluster\tshutting down';
   expect(lastOutput(['ready', line, 'main.run', '\tmain.go:7'])).toBe(line);
 });
@@ -39,7 +39,7 @@ test.each([
   expect(causeInText(`before\n${text}\nafter`)).toBe(cause);
 });
 
-test('killed is killed, unless the kernel ended somebody for want of memory just then', () => {
+test('SIGKILL counts as out of memory only if the kernel has just killed for memory', () => {
   const exit = { code: null, signal: 'SIGKILL', logTail: '' };
   expect([causeOfExit(exit, false), causeOfExit(exit, true)]).toEqual(['killed', 'out-of-memory']);
 });

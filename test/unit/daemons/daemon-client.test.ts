@@ -97,7 +97,7 @@ test('a list that ends cleanly in mid-line, or with an error in its trailer, is 
   );
 });
 
-test('silence, garbage, another shape, too much and refusals each have their own words', async () => {
+test('silence, garbage, a wrong shape, an oversized answer and refusals have distinct errors', async () => {
   const client = await clientOf((request, response) => {
     if (request.url === '/garbage') response.end('<html>');
     if (request.url === '/shape') response.end('{"Cid":7}');
@@ -117,13 +117,13 @@ test('silence, garbage, another shape, too much and refusals each have their own
   await expect(ask('/moved')).rejects.toThrow('HTTP 302');
 });
 
-test('nobody at the port is told with the reason', async () => {
+test('a closed port is reported with the reason', async () => {
   const client = createDaemonClient({ url: 'http://127.0.0.1:1', authorization: null, tls: null });
   await expect(client.json(pin, { path: '/x', signal: soon() })).rejects.toThrow('ECONNREFUSED');
   await client.close();
 });
 
-test('what callers have to show is sent', async () => {
+test('the configured credentials are sent with each request', async () => {
   const client = await clientOf(
     (request, response) => response.end(JSON.stringify({ Cid: request.headers.authorization })),
     'Bearer secret',

@@ -5,7 +5,7 @@ import { needs } from '../../machine.ts';
 
 const machine = { processors: [0, 1, 2, 3], pins: true };
 
-test("memory and files are the kernel's to keep, and the daemon is told", () => {
+test('the kernel enforces the limits on memory and files, and the daemon gets both', () => {
   const limits = limitsOf({ memoryBytes: 100 * 1024 * 1024, files: 4096 }, machine, 0);
   expect(limits).toEqual({
     env: { GOMEMLIMIT: String(90 * 1024 * 1024), IPFS_FD_MAX: '4096' },
@@ -17,13 +17,13 @@ test("memory and files are the kernel's to keep, and the daemon is told", () => 
   expect(limitsOf({}, machine, 0)).toMatchObject({ env: {}, dataKib: null, files: null });
 });
 
-test('so many processors, not the same ones for every daemon', () => {
+test('each daemon gets its number of processors, and not all get the same ones', () => {
   expect(limitsOf({ cpus: 2 }, machine, 0)).toMatchObject({ processors: [0, 1], unenforced: [] });
   expect(limitsOf({ cpus: 2 }, machine, 3).processors).toEqual([0, 3]);
   expect(limitsOf({ cpus: 9 }, machine, 1).processors).toEqual([0, 1, 2, 3]);
 });
 
-test('what is not surely kept is said', () => {
+test("a limit that can't be enforced is reported", () => {
   const half = limitsOf({ cpus: 0.5 }, machine, 1);
   expect(half).toMatchObject({ processors: [1], env: { GOMAXPROCS: '1' } });
   expect(half.unenforced[0]).toContain('it gets 1 whole');

@@ -77,7 +77,7 @@ test('a Filecoin node that answers nobody for minutes is at work, and hangs afte
   expect(silentUntil(600_000)).toBe('stopping');
 });
 
-test('who is asked seldom is not taken for silent in between', () => {
+test('a daemon that is probed rarely does not count as silent between probes', () => {
   const policy = supervisionPolicyOf({ ...times, checkMs: 30_000 }, timeoutsOf(createLotus()));
   expect(policy.silentMsMax).toBeGreaterThan(2 * 30_000);
 });

@@ -94,7 +94,7 @@ async function until(what: string, done: () => boolean): Promise<void> {
 
 const stop = { force: false, timeoutMs: 60_000 };
 
-test('a stop that can not be stored is done and told, and stored once that is possible', async () => {
+test("a stop that can't be stored is carried out and reported, and stored when possible", async () => {
   const daemon = await startDaemon();
   await until('it runs', () => daemon.view().state === 'running');
   expect(daemon.view().notes).toEqual([]);
@@ -151,7 +151,7 @@ test('an exit whose reason can not be read is an exit, and is healed', async () 
   expect(failures).toEqual(["a daemon: its last output can't be read"]);
 });
 
-test('what an earlier agent left is taken over as soon as it can be looked up', async (context) => {
+test("an earlier agent's process is adopted as soon as its record can be read", async (context) => {
   needs('/proc', context);
   const before = await startDaemon();
   await until('it runs', () => before.view().state === 'running');
@@ -169,7 +169,7 @@ test('what an earlier agent left is taken over as soon as it can be looked up', 
   expect(next.view().pid).toBe(before.view().pid);
 });
 
-test('one whose kind needs long to close its store has that time', async () => {
+test('a daemon that needs long to close its store gets that time', async () => {
   const closed = join(folder, 'closed');
   const close = `i=0; while [ $i -lt 75 ]; do i=$((i + 1)); sleep 0.1; done; : > ${closed}; exit`;
   const daemon = await startDaemon({
@@ -185,7 +185,7 @@ test('one whose kind needs long to close its store has that time', async () => {
   expect(existsSync(closed)).toBe(true);
 });
 
-test('one that waits for others before its start does not hold up the stop', async () => {
+test('a daemon that waits for other nodes before its start does not delay the stop', async () => {
   const forEver = (signal: AbortSignal) => wait(3_600_000, undefined, { signal });
   const waits: readonly Waits[] = [
     { ...atOnce, missing: () => 'kubo' },

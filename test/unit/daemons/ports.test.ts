@@ -88,7 +88,7 @@ test('9098 is passed over on the way to a free port, unless it is asked for', as
   expect(asked.ports.api === 9098 || note.includes('port 9098 is held by')).toBe(true);
 });
 
-test('an orphan of ours is called one', async (context) => {
+test("a port that an earlier run's process holds is reported as such", async (context) => {
   needs('/proc', context);
   const api = await held();
   const { notes } = await choosePorts(

@@ -184,7 +184,7 @@ test('output is followed by a cursor over the change of files', async () => {
   expect(seen).toEqual(Array.from({ length: 4000 }, (_, i) => `line ${i}`));
 });
 
-test('whoever comes later finds the same process and can end it with its children', async (context) => {
+test('a later agent finds the same process, and can end it with its children', async (context) => {
   needs('/proc', context);
   const folder = folderHere();
   const mark = `sleep ${600 + Math.round(performance.now() % 1000)}`;
@@ -206,7 +206,7 @@ const children = async (mark: string): Promise<number> =>
 let marks = 100_000 + Math.round(performance.now() % 100_000) * 10;
 const nextMark = (): string => `sleep ${++marks}`;
 
-test('a script that starts the real program ends with it, at the first word', async (context) => {
+test('a wrapper script and its program both end at the first signal', async (context) => {
   needs('/proc', context);
   const mark = nextMark();
   const script = await run(folderHere(), `${mark}; echo never`);
@@ -286,7 +286,7 @@ test('a pid that now runs something else is refused and left alone', async (cont
   expect(stranger.alive()).toBe(true);
 });
 
-test('the same pid with another start time, or after another boot, is nobody of ours', async () => {
+test('the same pid with another start time, or after a reboot, is not our process', async () => {
   const folder = folderHere();
   const process = await run(folder, 'while :; do sleep 1; done');
   const boot = process.note.boot;
@@ -321,7 +321,7 @@ test('limits of files and memory hold, and hitting them is a cause of its own', 
   expect(causeInText((await linesOf(other)).join('\n'))).toBe('out-of-memory');
 });
 
-test('work on the disk is told of who is there, and of nobody else', (context) => {
+test('disk work is reported for a running process, and not for a missing one', (context) => {
   needs('/proc', context);
   expect(diskWork(process.pid)).toMatch(/^disk \d+$/);
   expect(diskWork(2 ** 30)).toBeNull();

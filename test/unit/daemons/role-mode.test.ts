@@ -6,7 +6,7 @@ import type { Role } from '../../../src/wire/member.ts';
 const service = 'ipfs_cluster_service';
 const follow = 'ipfs_cluster_follow';
 
-describe('which of the two of ipfs-cluster runs by role', () => {
+describe('the mode by-role of ipfs-cluster', () => {
   test.each<[Role, boolean, string, string]>([
     ['master', true, 'managed', 'off'],
     ['master', false, 'managed', 'off'],
@@ -22,13 +22,13 @@ describe('which of the two of ipfs-cluster runs by role', () => {
     expect(modeOfRole(follow, 'by-role', node)).toBe(other);
   });
 
-  test('what is said outright counts whatever the role', () => {
+  test('an explicit mode applies whatever the role', () => {
     const node = { role: 'leecher' as const, workersMayLead: false };
     for (const mode of ['managed', 'external', 'off'] as const)
       expect(modeOfRole(service, mode, node)).toBe(mode);
   });
 
-  test('it is refused where it means nothing', () => {
+  test('`by-role` is refused for a daemon to which it does not apply', () => {
     expect(daemonIssues('ipfs', { mode: 'by-role' })).toEqual([
       'daemons.ipfs.mode: by-role is only for ipfs-cluster daemons. It takes managed, external, off',
     ]);

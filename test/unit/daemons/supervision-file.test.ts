@@ -7,7 +7,7 @@ import type { SuperviseRecord } from '../../../src/daemons/supervise/api.ts';
 import { createSupervisionFile } from '../../../src/daemons/supervision-file.ts';
 import { createSystemClock } from '../../../src/system/system-clock.ts';
 
-test('a wish that could not be stored and was taken back is missing nowhere', async () => {
+test('a change that could not be stored and was then undone is no longer reported', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-supervision-'));
   try {
     const told: string[] = [];
@@ -30,7 +30,7 @@ test('a wish that could not be stored and was taken back is missing nowhere', as
   }
 });
 
-test('of wishes that come while one is written the last one is stored', async () => {
+test('of the changes that come during a write, the last one is stored', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-supervision-'));
   try {
     const file = createSupervisionFile(folder, true, createSystemClock(), () => undefined);

@@ -52,7 +52,7 @@ function setUp(
   return { prober, steps, served, results };
 }
 
-test('a hundred words in a moment cost one look', () => {
+test('a hundred triggers in a moment cause one probe', () => {
   const { prober, steps } = setUp(1000);
   for (let i = 0; i < 100; i++) {
     vi.advanceTimersByTime(0.4);
@@ -63,7 +63,7 @@ test('a hundred words in a moment cost one look', () => {
   expect(steps[1]).toBeLessThanOrEqual(60);
 });
 
-test('words that never end put off no look that is due', () => {
+test('constant triggers do not delay a probe that is due', () => {
   const { prober, steps } = setUp(30);
   for (let i = 0; i < 30; i++) {
     vi.advanceTimersByTime(10);
@@ -72,7 +72,7 @@ test('words that never end put off no look that is due', () => {
   expect(steps).toEqual([0, 30, 60, 90, 120, 150, 180, 210, 240, 270, 300]);
 });
 
-test('an input of its own leads to a look by timer, not in the midst of reading sockets', () => {
+test('a wake-up probes from a timer, and not while sockets are being read', () => {
   const { prober, steps } = setUp(1000);
   prober.wake();
   expect(steps).toHaveLength(1);
@@ -94,7 +94,7 @@ test.each([
   );
 });
 
-test('a helper whose answer can not be read can not help', async () => {
+test('an unreadable answer of an indirect probe counts as no answer', async () => {
   const ask: ProbeAction = { type: 'ask-help', id: 7, helper: 'h', peer: 'p' };
   const { results } = setUp(1000, undefined, [ask]);
   await vi.advanceTimersByTimeAsync(100);

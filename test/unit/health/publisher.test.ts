@@ -21,7 +21,7 @@ function build(members = 5, doubt = 0, corrects = () => false) {
   return { words, publisher };
 }
 
-test('what is asked for within a moment is said once, as news if any of it was', () => {
+test('requests within a moment are published once, as news if any of them was', () => {
   const { words, publisher } = build();
   publisher.soon(false);
   publisher.soon();
@@ -35,7 +35,7 @@ test('what is asked for within a moment is said once, as news if any of it was',
   ]);
 });
 
-test('the last word is news, and nothing follows it', async () => {
+test('the final record is published as news, and nothing follows it', async () => {
   const { words, publisher } = build();
   publisher.soon(false);
   await publisher.end();

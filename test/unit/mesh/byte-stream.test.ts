@@ -41,14 +41,14 @@ function sendAll() {
   return { aborted, answer, outcome: () => outcome };
 }
 
-test('a taker that never says whether it has taken all is given up', async () => {
+test('a receiver that never confirms the end is given up', async () => {
   const { aborted, outcome } = sendAll();
   await vi.advanceTimersByTimeAsync(3_600_000);
   expect(outcome()).toBe('timeout');
   expect(aborted).toHaveLength(1);
 });
 
-test('a taker whose disk needs minutes for all of it is waited for', async () => {
+test('a receiver whose disk needs minutes for the stream is waited for', async () => {
   const { aborted, answer, outcome } = sendAll();
   await vi.advanceTimersByTimeAsync(300_000);
   expect(outcome()).toBe('waits');

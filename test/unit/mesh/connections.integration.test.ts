@@ -181,7 +181,7 @@ test('an address that the machine lacks is one clear error', async () => {
   });
 });
 
-test('another network key is told to both sides; a knock on the port is no attempt', async () => {
+test('a wrong network key is reported on both sides, and a port scan is not', async () => {
   const node = await cluster.node();
   const other = await cluster.node({}, { networkKey: '2e'.repeat(32) });
   const address = node.mesh.addresses()[0] ?? '';
@@ -202,7 +202,7 @@ test('another network key is told to both sides; a knock on the port is no attem
   expect(node.failed).toHaveLength(1);
 });
 
-test('a public address on the network card is told to others; an announced one replaces it', async () => {
+test('a public address of the network card is announced, unless one is configured', async () => {
   const card = onCard('5.9.0.1');
   try {
     const listen = ['/ip4/0.0.0.0/tcp/0'];

@@ -133,7 +133,7 @@ test.each([
   expect([a.records.size, b.records.size]).toEqual([2, 2]);
 });
 
-test('what is said again is pushed in a small cluster; in a large one it comes by exchange', async () => {
+test('a repeated record is pushed in a small cluster, and exchanged in a large one', async () => {
   const [a, b] = [await makeNode(), await makeNode()];
   [a.other, b.other] = [b, a];
   const pushed = () => a.gossiper.stats().publish_total;

@@ -117,7 +117,7 @@ test('a clash that lasts is proved again every few seconds', async () => {
   await until(() => clashes.length === 6);
 });
 
-test('nobody is made to believe in a clash by words of another key or of another run', async () => {
+test('statements of another key or another run prove no clash', async () => {
   const { run, twin, witness, clashes } = await setUp();
   const [a, b, c] = [run(twin), run(twin), run(twin)];
   const liar = run(witness);
@@ -136,7 +136,7 @@ test('nobody is made to believe in a clash by words of another key or of another
   expect(clashes).toEqual([]);
 });
 
-test('only words that name each other overlap', () => {
+test("two statements prove a clash only if each names the other's run", () => {
   const [x, y] = ['1'.repeat(32), '2'.repeat(32)];
   expect(provesClash({ instance: x, met: y }, { instance: y, met: x })).toBe(true);
   for (const [a, b] of [

@@ -27,7 +27,7 @@ describe('frames', () => {
     expect(b.frames[0]?.from).toBe(a.mesh.peerId);
   });
 
-  test('of a stranger are short: what it announces and never ends is kept here', async () => {
+  test('from a non-member have a lower size limit', async () => {
     const known = new Set<string>();
     const a = await cluster.node();
     const b = await cluster.node({ knows: (peer) => known.has(peer) });

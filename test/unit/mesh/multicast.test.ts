@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import { createMulticast } from '../../../src/mesh/multicast.ts';
 
-test('a card that multicast DNS does not work on is told with each look and ends nothing', async () => {
+test('a network card without multicast DNS is reported at each try, and stops nothing', async () => {
   const failures: string[] = [];
   const multicast = createMulticast({
     onPacket: () => undefined,

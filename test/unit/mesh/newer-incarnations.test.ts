@@ -20,7 +20,7 @@ function run(take: (atLeast: number) => Promise<number> = async (atLeast) => atL
   return { runs, time, seen };
 }
 
-test('the survivor outbids the incarnation of the one that is gone, for its next start too', async () => {
+test('a node exceeds the incarnation of a vanished copy of itself, also at its next start', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-runs-'));
   try {
     const { runs, time } = run((atLeast) => nextIncarnation(dir, atLeast));
@@ -55,7 +55,7 @@ test('in a large cluster, where each speaks less often, silence takes longer', a
   expect(runs.incarnation()).toBe(501);
 });
 
-test('a number that no clock gave is not outbid; a disk that refuses is tried again', async () => {
+test('an implausible incarnation is not exceeded, and a failed write is tried again', async () => {
   const stolen = run();
   stolen.runs.heard({ incarnation: Number.MAX_SAFE_INTEGER, seq: 1 });
   stolen.time.monoMs = 60_000;
@@ -75,7 +75,7 @@ test('a number that no clock gave is not outbid; a disk that refuses is tried ag
   expect(runs.incarnation()).toBe(501);
 });
 
-test('the same word raises the suspicion of two machines once', () => {
+test('the same record raises the suspicion of a second machine only once', () => {
   const { runs, time, seen } = run();
   expect(runs.suspected()).toBe(false);
   runs.heard({ incarnation: 100, seq: 7 });

@@ -28,7 +28,7 @@ describe('dialling on demand', () => {
     expect(dials).toHaveLength(2);
   });
 
-  test('who waits is not kept longer than it wants', async () => {
+  test('a caller waits no longer than its own timeout', async () => {
     const onDemand = createOnDemandLinks({
       monoMs: () => 0,
       connected: () => false,
@@ -52,7 +52,7 @@ describe('on real meshes', () => {
   });
   afterEach(() => cluster.stop());
 
-  test('a member that nobody keeps a link to is asked, unless only links count', async () => {
+  test('a member without a link is dialled for a request, unless `linkedOnly` is set', async () => {
     const [voter, other] = await Promise.all([cluster.node(), cluster.node()]);
     voter.mesh.setPeers([peerOf(voter), peerOf(other, false)]);
     const ask = (linkedOnly: boolean) =>

@@ -17,7 +17,7 @@ const digestOf = (nodes: number): Digest =>
     ['health', `peer-${i}`, 1, 7] as Digest[number],
   ]).flat();
 
-test('the same records in any order differ nowhere, and nobody has nothing in common', () => {
+test('the order of records changes no bucket, and an empty digest differs in all', () => {
   const digest = digestOf(100);
   const shuffled = createPrng(1).shuffle(digest);
   expect(differing(hashesOf(digest), hashesOf(shuffled))).toEqual([]);

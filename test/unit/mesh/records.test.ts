@@ -29,7 +29,7 @@ async function publisher(options: { incarnation?: number; cluster?: string | nul
   return { self, time, records: make(incarnation), restart: make };
 }
 
-test('a speaker whose word does not count is neither held nor, later, known', async () => {
+test('a record of a publisher that does not count is not kept, even for later', async () => {
   const a = await publisher();
   const b = await publisher();
   const said = await a.records.say('health', health(50));
@@ -75,7 +75,7 @@ test('what two relays have counts, although the clock of its speaker is hours be
   expect((await b.records.offer(next, 'x')).verdict).toBe('new');
 });
 
-test('who left and is back with a clock that is hours behind is heard again', async () => {
+test('a member that returns with a clock that is hours behind is heard again', async () => {
   const a = await publisher();
   const b = await publisher();
   expect((await b.records.offer(await a.records.say('health', health(0)))).verdict).toBe('new');
@@ -109,7 +109,7 @@ test('a changed byte anywhere is malformed or forged', async () => {
   expect(b.records.size).toBe(0);
 });
 
-test('nobody speaks for another, whoever signs', async () => {
+test("a record in another member's name is refused, whoever signs it", async () => {
   const a = await publisher();
   const mallory = await publisher();
   const b = await publisher();
@@ -155,7 +155,7 @@ describe('records of members that left an hour ago', () => {
   }
   const publishers = (records: Records) => records.digest().map(([, from]) => from);
 
-  test('keep nobody from getting the others, whoever asks', async () => {
+  test('do not crowd out the other records in an exchange', async () => {
     const { old, fresh, newcomer } = await oldStore();
     expect(newcomer.missing(old.digest(), 128)).toEqual([['health', fresh]]);
     const offered = old.newerThan(newcomer.digest(), 128);
@@ -164,7 +164,7 @@ describe('records of members that left an hour ago', () => {
     expect(offered).toHaveLength(1);
   });
 
-  test('are told to who is heard again and must outbid its own last run', async () => {
+  test('are sent to a member that returns, so that it can exceed its last incarnation', async () => {
     const back = await publisher();
     const other = await publisher();
     await other.records.offer(await back.restart(7).say('health', health(1)));

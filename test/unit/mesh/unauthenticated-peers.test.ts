@@ -17,13 +17,13 @@ const visitor = (host: string, open: number, port = 4001): UnauthenticatedPeer =
   timeline: { open },
 });
 
-test('whoever shows no certificate for 40 seconds is sent away, a machine that joins is not', () => {
+test('a peer that shows no certificate for 40 s is disconnected, unless it is joining', () => {
   const [old, young] = [visitor('10.0.0.1', 0), visitor('10.0.0.2', 10_000)];
   expect(expired([old, young], 40_000)).toEqual([]);
   expect(expired([old, young], 40_001)).toEqual([old]);
 });
 
-test('a crowd from one address gives way to itself, the oldest first, and to nobody else', () => {
+test('surplus peers from one address displace only each other, the oldest first', () => {
   const single = visitor('10.0.0.2', 0);
   const crowd = Array.from({ length: unauthenticatedMax + 2 }, (_, i) =>
     visitor('10.0.0.1', 1 + i, 2000 + i),
@@ -73,7 +73,7 @@ function listenerOf(members: readonly string[]) {
   return { links, turnedAway, forgotten, come };
 }
 
-test('without a certificate nobody fills the node; members find room, each for a few', () => {
+test("peers without a certificate can't fill the node, and members still connect", () => {
   const { links, turnedAway, come } = listenerOf(['m1', 'm2']);
   for (let i = 0; i < 600; i++) come(`stranger${i}`);
   expect(links.all()).toHaveLength(unauthenticatedMax);
@@ -95,7 +95,7 @@ test('however many come and go, few are remembered, here and by libp2p', async (
   expect(peers.filter((peer) => links.state(peer) !== null)).toHaveLength(1024);
 });
 
-test('whom this node dialled itself is never sent away', () => {
+test('a peer that this node has dialled is never disconnected for lack of a certificate', () => {
   const { links, come } = listenerOf([]);
   for (let i = 0; i < 2 * unauthenticatedMax; i++) come(`seed${i}`, 'outbound');
   expect(links.all()).toHaveLength(2 * unauthenticatedMax);

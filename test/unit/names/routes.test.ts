@@ -48,7 +48,7 @@ test('the same CID makes no new version, even with another `keep`', async () => 
   expect(await history('site')).toMatchObject([{ cid: b }, { cid: a, version }]);
 });
 
-test('of two writers that expect one version, one wins and the other is told', async () => {
+test('of two writers that expect one version, one wins and the other gets a conflict', async () => {
   const one = setUp();
   const two = setUp(one.bench);
   const version = await one.set('site', a);

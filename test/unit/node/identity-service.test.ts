@@ -109,7 +109,7 @@ test('stopped before its log has brought the new authority, it starts again', as
   expect(trust.own().by).toBe(next.x);
 });
 
-test('what proves the authority of a certificate is written before it', async () => {
+test("the authority's chain is written before the certificate that needs it", async () => {
   // A folder of that name: the certificate can't be written.
   mkdirSync(join(dir, 'certificate.jwt'));
   expect(await comeBack(next)).toContain('the certificate or its key was not renewed');

@@ -19,7 +19,7 @@ function setUp() {
   };
 }
 
-test('the last that has the authority key stays a member until somebody forces it', async () => {
+test('the last holder of the authority key is forgotten only with force', async () => {
   const { state, removed, forget } = setUp();
   state.whyLost = 'it has the last key';
   await expect(forget('m1')).rejects.toThrow(
@@ -33,7 +33,7 @@ test('the last that has the authority key stays a member until somebody forces i
   expect(removed).toEqual(['p1 by op']);
 });
 
-test('one that is gone is forgotten, this node never is', async () => {
+test('a member that is gone can be forgotten, but not this node', async () => {
   const { removed, forget } = setUp();
   // Its name may belong to another machine by the time that somebody wants to revoke the key.
   expect(await forget('m1')).toEqual({ peerId: 'p1' });

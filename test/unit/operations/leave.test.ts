@@ -37,7 +37,7 @@ function setUp() {
   return { state, done, leave: (force = false) => leave({ owner: 'op', force }) };
 }
 
-test('who would be missed stays, and so does the last that has the authority key', async () => {
+test("an indispensable member can't leave, nor can the last holder of the authority key", async () => {
   const { state, done, leave } = setUp();
   state.codes = ['quorum', 'pins'];
   await expect(leave()).rejects.toThrow('would be missed (because of pins)');
@@ -84,7 +84,7 @@ test.each([
   expect(done).toEqual(['left']);
 });
 
-test('others count on its key again once it stays for certain, and never after it has left', async () => {
+test("a member's CA key counts again only once its leave has certainly failed", async () => {
   vi.useFakeTimers();
   const { state, leave } = setUp();
   state.fail = 'no-quorum';
@@ -146,7 +146,7 @@ function asking(votes: boolean) {
   };
 }
 
-test('who leaves asks the leader, which takes out nobody but who asks', async () => {
+test('a leaving member asks the leader, which removes only the member that asks', async () => {
   const { state, done, leave, asked } = asking(false);
   await leave();
   await leave(true);
@@ -199,7 +199,7 @@ test('a leader judges itself and hands over in one turn, then the next one takes
   expect(done).toEqual(['hands over', 'leave to m2 with force']);
 });
 
-test('a removal whose turn comes when nobody waits for it any more does not begin', async () => {
+test('a removal does not begin after its caller has stopped waiting', async () => {
   vi.useFakeTimers();
   const { state, done, asked } = asking(true);
   state.leader = 'n1';

@@ -34,7 +34,7 @@ function bench() {
   return { told, state, standing, next };
 }
 
-test('what changes is told once', async () => {
+test('each change is reported once', async () => {
   const { told, state, standing, next } = bench();
   const first = next();
   standing.start();
@@ -62,7 +62,7 @@ test('an expired pause is none', async () => {
   expect(standing.pause()).toBeNull();
 });
 
-test('a turn to stop that this node has is told at every look, another one never', async () => {
+test("this node's own stop reservation is reported in every round, and another's never", async () => {
   const { state, standing, next } = bench();
   state.records = { ...state.records, stopping: { peer: 'you', version: 7, forMs: 1000 } };
   const first = next();

@@ -64,7 +64,7 @@ test('the last synced Lotus keeps its machine from stopping, but not its agent',
   await expect(operations.leave({ owner: 'op', force: false })).rejects.toThrow('synced Lotus');
 });
 
-test('who asked to leave has left only when a committed configuration is without it', async () => {
+test('a member has left only once a committed configuration lacks it', async () => {
   const [w1, w2] = ['w1', 'w2'].map((peerId) => ({ peerId, name: peerId }));
   const departed = [{ peerId: 'w2', name: 'w2', role: 'worker', how: 'left', atMs: 0, by: '' }];
   const before = { members: [w1, w2], voters: ['w1', 'w2'], outgoing: null };

@@ -45,7 +45,7 @@ test('a turn of an earlier run is over once this node runs again', async () => {
   expect(state.released).toEqual([7]);
 });
 
-test('whoever was told yes keeps the turn for its time, whatever is asked later', async () => {
+test('a granted reservation lasts its time, whatever is asked later', async () => {
   const { state, own, granted, settled } = bench();
   expect(await own.take(5000, granted(7))).toEqual(yes);
   expect(await own.take(5000, async () => no)).toEqual(no);

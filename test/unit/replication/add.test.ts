@@ -124,7 +124,7 @@ test('an add that cannot read the catalog ends as refused', async () => {
   });
 });
 
-test('an old Idempotency-Key makes no pin anew, and does not say so', async () => {
+test('an old Idempotency-Key of a removed pin is a conflict, and makes no pin', async () => {
   const adding = addingWith({
     appliedIndex: () => 200,
     isPinned: async () => false,

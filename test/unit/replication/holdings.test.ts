@@ -28,7 +28,7 @@ test('copies that complete during the wait need no second question', async () =>
   expect(await held).toEqual([a, b]);
 });
 
-test('a copy that is damaged during the wait is not told as complete', async () => {
+test('a copy that is damaged during the wait is not reported as complete', async () => {
   const damaged = pinStatus('a', 'queued');
   const { holdings, report } = holdingsWith([a], [damaged, b]);
   const held = holdings(['a', 'b'], 20);

@@ -4,7 +4,7 @@ import { createLeaderSummary } from '../../../src/replication/replication.ts';
 
 const summary = { pins: 4, underReplicated: 1, overReplicated: 0, fetching: 0, failed: 0 };
 
-test('what the leader told counts while reports reach it, in a large cluster for longer', () => {
+test("the leader's summary counts while reports reach it, and longer in a large cluster", () => {
   let nowMs = 5000;
   let members = 5;
   const told = createLeaderSummary(

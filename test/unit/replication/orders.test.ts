@@ -39,7 +39,7 @@ function setUp(fence: number, broken = false, acts: number | null = null) {
   return { holder, orders, refused, executed, take };
 }
 
-test('an order below the fence is refused, told, and does nothing', async () => {
+test('an order below the fence is refused and reported, and has no effect', async () => {
   const { holder, refused, executed, take } = setUp(5);
   const answer = decodeNodeMessage('answer', orderAnswerSchema, await take(4));
   expect(answer).toMatchObject({ executed: false, fence: 5, proof: null });
@@ -57,13 +57,13 @@ test('an order at the fence is executed', async () => {
   expect(holder.asked).toEqual(['challenge']);
 });
 
-test('the place that executes doesn’t trust a fence that says yes to everything', async () => {
+test('the executor checks the term itself, even if the fence accepts everything', async () => {
   const { holder, take } = setUp(5, true);
   await expect(take(4)).rejects.toThrow('below the fence');
   expect(holder.asked).toEqual([]);
 });
 
-test('whoever may not act gives no orders', async () => {
+test('a leader that may not act gives no orders', async () => {
   const { orders } = setUp(5);
   await expect(orders.give('other', { type: 'hurry', cids: [] }, 100)).rejects.toMatchObject({
     code: 'not-leader',

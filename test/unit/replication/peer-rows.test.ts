@@ -60,7 +60,7 @@ test('the leader removes its own rows of former members, and nobody else’s', a
   ]);
 });
 
-test('who moves all the time fills no log, and its last place gets in', async () => {
+test('a member whose address keeps changing is rate-limited, and its last one is stored', async () => {
   const { pace, pass } = paceOf();
   const rows = new Map<string, { key: string; value: unknown; version: number }>();
   let entries = 0;

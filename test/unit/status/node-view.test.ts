@@ -103,7 +103,7 @@ test('nobody is ready while most voters write nothing, although they keep a lead
   });
 });
 
-test('a leader that was elected again is told with its new term, as the status page does', () => {
+test('a leader that was elected again is shown with its new term, as on the status page', () => {
   expect(viewOf(() => whole).leader()).toMatchObject({ acting: false, term: whole.term });
 });
 

@@ -37,7 +37,7 @@ describe('CBOR', () => {
     expect(item).toEqual(Uint8Array.of(7));
   });
 
-  test('nesting below the limit of the short way, at it and above', () => {
+  test("values nested below, at and above the fast path's limit encode as in cborg", () => {
     for (const depth of [63, 64, 65, 200]) {
       let value: unknown = 1;
       for (let i = 0; i < depth; i++) value = [value];
@@ -46,7 +46,7 @@ describe('CBOR', () => {
     }
   });
 
-  test('what is refused', () => {
+  test('invalid values are refused', () => {
     const circle: unknown[] = [];
     circle.push(circle);
     expect(() => encode(circle)).toThrow(/circular/);

@@ -72,7 +72,7 @@ describe('claims', () => {
   });
 });
 
-describe('what a certificate allows to say', () => {
+describe('the messages that a certificate allows', () => {
   const member = (role: Role, leads = rightsOf(role, true).leads) => ({
     peerId: 'p',
     name: 'n',
@@ -125,7 +125,7 @@ describe('join token', () => {
   test('comes back as it was, also with white space around it', () => {
     expect(decodeJoinToken(` ${encodeJoinToken(token)}\n`)).toEqual(token);
   });
-  test('every cut and every changed character is told as such', () => {
+  test('every cut and every changed character is detected', () => {
     const text = encodeJoinToken(token);
     for (let at = 0; at < text.length; at++) {
       const other = text[at] === 'x' ? 'y' : 'x';

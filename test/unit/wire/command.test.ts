@@ -148,7 +148,7 @@ describe('nesting', () => {
     [40, nested(40)],
   ])('is %i', (depth, value) => expect(nestingOf(encodeCbor(value))).toBe(depth));
 
-  test('of indefinite lengths and tags', () => {
+  test('is measured through indefinite lengths and tags', () => {
     expect(nestingOf(Uint8Array.from([0x9f, 0x9f, 0x01, 0xff, 0xff]))).toBe(2);
     expect(nestingOf(Uint8Array.from([0xbf, 0x61, 0x61, 0x80, 0xff]))).toBe(2);
     expect(nestingOf(Uint8Array.from([0xc0, 0xc0, 0x00]))).toBe(2);

@@ -98,7 +98,7 @@ describe('a health record', () => {
     expect(() => decodeGossip('health', encode({ ...fullHealth, ...wrong }))).toThrow(AgentError);
   });
 
-  test('of an older node gets values that say nothing', () => {
+  test('of an older node gets neutral defaults for the missing fields', () => {
     const old = encode({ type: 'health', score: 90, reasons: [{ code: 'c', detail: 'd' }] });
     expect(decodeGossip('health', old)).toMatchObject({
       beat: 0,

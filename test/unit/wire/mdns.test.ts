@@ -12,7 +12,7 @@ const word = {
 };
 const packet = (by = key, byte = 1): Buffer => Buffer.from(encodeMdns(word, by, salt(byte)));
 
-test('what is said under one of the accepted keys is read, whichever it is', () => {
+test('a packet under any of the accepted keys is read', () => {
   expect(decodeMdns(packet(), [key])).toEqual(word);
   expect(decodeMdns(packet(other), [key, other])).toEqual(word);
   expect(decodeMdns(packet(other), [key])).toBeNull();
@@ -29,7 +29,7 @@ test('it is a DNS answer with one TXT record, and tells strangers nothing', () =
     expect(bytes.includes(secret)).toBe(false);
 });
 
-test('the same word is sealed anew each time, under a name that stays', () => {
+test('the same message is sealed anew each time, under the same name', () => {
   const [first, second] = [packet(key, 1), packet(key, 2)];
   const differsAt = first.findIndex((byte, i) => byte !== second[i]);
   expect(first.subarray(0, differsAt).includes('local')).toBe(true);

@@ -32,7 +32,7 @@ test('the code of a newer release is quoted, and a sentence stays', () => {
   expect(whyNotText('it is late')).toBe('it is late');
 });
 
-test('what a ballot recorded is told as the past, because the member may be healthy now', () => {
+test("a ballot's reasons are worded in the past, because the member may be healthy now", () => {
   const ballot = { code: 'loop-stalls', term: 3, leader: 'm1' };
   expect(whyNotSentence({ name: 'w1', state: 'alive' }, ballot)).toBe(
     'w1 does not lead: its agent had stalled shortly before the election. m1 leads in term 3.',

@@ -9,7 +9,7 @@ import { connect } from '../../../../src/client/connect.ts';
 
 const done = (answer: { drained: boolean }): boolean => answer.drained;
 
-test('a connection that breaks off before the answer is asked over again', async () => {
+test('a request whose connection breaks before the answer is repeated', async () => {
   let asked = 0;
   const server = createServer((_, response) => {
     asked += 1;
@@ -30,7 +30,7 @@ test('a connection that breaks off before the answer is asked over again', async
   }
 });
 
-test('a refusal ends the waiting; a link that stays broken is told when the time is over', async () => {
+test('a refusal ends the wait, and a broken link is reported at the deadline', async () => {
   const asking = (code: 'forbidden' | 'unavailable', limitMs: number) =>
     askUntil(
       { drained: false },

@@ -42,7 +42,7 @@ test('an agent that runs since its join starts again as an agent, with the same 
   expect(startAgainBy([...again, '--start-cluster'], {})).toEqual([...again, '--start-cluster']);
 });
 
-test('a disk that is well again is followed by a new start, unless the agent is to end', async () => {
+test('the agent restarts once its disk works again, unless it is stopping', async () => {
   const wanted = watchForEnd(false);
   wanted.hooks.storeReturn?.startAnew(2);
   expect(await wanted.ended).toMatchObject({ exit: 0, starts: 2 });

@@ -31,7 +31,7 @@ async function run(args: readonly string[], shown = token) {
 
 const [a, b] = ['a'.repeat(16), 'b'.repeat(16)];
 
-test('ls shows the keys, and who has not followed', async () => {
+test('ls shows the keys, and the members that have not followed', async () => {
   const { code, out } = await run(['ls']);
   expect(code).toBe(0);
   expect(out).toMatch(new RegExp(`${a} +accepted\n${b} +signing\n`));

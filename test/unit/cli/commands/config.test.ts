@@ -126,7 +126,7 @@ test.each([
   expect((await check(yaml)).err).toContain(text);
 });
 
-test('a worker that is told to start a cluster is told of join', async () => {
+test('a worker that is asked to start a cluster gets the advice to join', async () => {
   const { code, err } = await check('startCluster: true', ['--role', 'worker']);
   expect([code, err]).toEqual([2, expect.stringContaining("'bellwether join TOKEN'")]);
 });

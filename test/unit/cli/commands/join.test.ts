@@ -65,7 +65,7 @@ test.each(['token-wrong', 'token-used', 'token-expired', 'conflict'] as const)(
   },
 );
 
-test('nor does a master that is not reached', async () => {
+test('an unreachable master leaves no folder', async () => {
   master.dial.mockRejectedValue(new AgentError('unavailable', 'no'));
   const message = expect.stringMatching(
     /127\.0\.0\.1:9 was not reached .*token was not used\. It has only loopback addresses/,

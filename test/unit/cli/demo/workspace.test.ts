@@ -13,7 +13,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const lockFile = () => join(folder, `bellwether-demo-${process.getuid?.()}.lock`);
 
-test('a second demo is told which process runs the first', () => {
+test('a second demo names the process of the first', () => {
   const unlock = lockDemo(folder);
   expect(() => lockDemo(folder)).toThrow(`a demo is already running as process ${process.pid}`);
   unlock();

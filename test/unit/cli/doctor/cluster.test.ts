@@ -74,7 +74,7 @@ test('what ends a degraded mode depends on its reason', () => {
   expect(remedyOf('version')).toContain('newer program');
 });
 
-test('no agent is missing; one that refuses or hangs is a problem', async () => {
+test('an absent agent is no problem, but one that refuses or hangs is', async () => {
   const nobody = connect({ url: 'http://127.0.0.1:1' });
   expect(await checkCluster(nobody)).toMatchObject([{ state: 'missing', what: 'agent' }]);
   const getStatus = () => Promise.reject(new AgentError('unavailable', 'the agent has not joined'));

@@ -92,7 +92,7 @@ test('a port that listens is seen, and one that was closed is not', async (conte
   expect(listeningPorts().has(port)).toBe(false);
 });
 
-test('every usual port is told as free, or with who holds it and a remedy', async () => {
+test('each usual port is reported as free, or with its holder and a remedy', async () => {
   const listening = { tcp: listeningPorts(), udp: listeningPorts('udp') };
   const ports = (await look(listening)).filter(({ what }) => what.startsWith('port '));
   expect(ports).toHaveLength(usualPorts.length);
@@ -101,7 +101,7 @@ test('every usual port is told as free, or with who holds it and a remedy', asyn
     else expect(detail).toMatch(/^taken by (process \d+: |a process of another user)/);
 });
 
-test('a port that is taken for UDP alone is told as that', async (context) => {
+test('a port that is taken only for UDP is reported as such', async (context) => {
   needs('/proc', context);
   const socket = createSocket('udp4');
   await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve));

@@ -41,7 +41,7 @@ test('the founder does not create a second cluster on a new volume', async () =>
   expect(await readEntry(api, 'master', 'm0')).toMatchObject({ request: 'uid-m0' });
 });
 
-test('nor does any master while an agent runs, even without the record', async () => {
+test('no master creates a second cluster while an agent runs, even without the record', async () => {
   const { api, pods } = createFakeApiServer();
   pods.push({ name: 'w0', role: 'worker', phase: 'Running' });
   await expect(newMaster('m0').attempt(api)).rejects.toThrow('waiting for a join token');

@@ -107,7 +107,7 @@ test('a copy of what lies deep in an unchanged folder is not sent', async () => 
   expect(await engine.verify(cid)).toMatchObject({ blocks: 6 });
 });
 
-test('of two syncs at once, one wins and the other is told', async () => {
+test('of two syncs at once, one wins and the other gets a conflict', async () => {
   const { folder, write, cli, json, meanwhile, history, bench } = await setUp();
   write('site/a.txt');
   write('other/b.txt');

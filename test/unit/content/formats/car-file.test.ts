@@ -82,7 +82,7 @@ test('blocks come back whole, pinned, and go out again the same', async () => {
   }
 });
 
-test('a root comes after all that is below it, so that half a stream brings none', async () => {
+test('a root comes after all blocks below it, so half a stream has no root', async () => {
   const [root, one, two] = (await tree()) as [Block, Block, Block];
   const other = await raw('other');
   const known = new Map([root, one, two, other].map((block) => [blockKey(block.cid), block.bytes]));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openContentDb } from '../../../../src/content/stores/content-db.ts';
 
-test('a disk that takes no more is told as that, and the next transaction goes on', () => {
+test('a full disk is reported as such, and the next transaction works', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-content-'));
   const db = openContentDb(dir);
   try {

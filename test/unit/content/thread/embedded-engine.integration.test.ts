@@ -169,7 +169,7 @@ describe('durability', () => {
   });
 });
 
-test('what is taken away and pinned again at once is whole, though its blocks were due to go', async () => {
+test('content that is unpinned and pinned again at once stays whole', async () => {
   const { engine } = await place.openHere('a');
   const files = Object.fromEntries(
     Array.from({ length: 3000 }, (_, i) => [`d/${i}`, bytesOf(i, 9)]),
@@ -190,7 +190,7 @@ test('what is taken away and pinned again at once is whole, though its blocks we
   expect(await engine.usage()).toMatchObject({ blocks: 0 });
 });
 
-test('what is here is pinned again also above the limit of an operator', async () => {
+test("content that is already here is pinned again, even above the store's limit", async () => {
   const first = await place.openHere('a');
   const item = await first.engine.add(entriesOf({ f: bytesOf(1, 2_000_000) }), noProgress);
   await first.stop();
@@ -202,7 +202,7 @@ test('what is here is pinned again also above the limit of an operator', async (
   expect(await engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
 });
 
-test('blocks of which a pin could be made are told, until a pin needs them or they are gone', async () => {
+test('unpinned roots are listed as abandoned, until a pin needs them or they are collected', async () => {
   const { engine } = await place.openHere('a');
   const whole = await engine.add(entriesOf({ 'd/f': bytesOf(1, 900) }), noProgress);
   const part = await engine.add(entriesOf({ f: bytesOf(1, 900) }), noProgress);
@@ -461,7 +461,7 @@ describe('the thread', () => {
     expect(await engine.usage()).toMatchObject({ blocks: 1 });
   });
 
-  test('an address that the thread found later is told like the first one', async () => {
+  test('an address that the thread finds later is reported like the first one', async () => {
     const { engine, worker, events } = await place.open('a');
     const provider = { ...engine.provider(), addresses: ['/ip4/10.0.0.5/tcp/4102'] };
     worker().emit('message', { type: 'content-moved', provider });
@@ -469,14 +469,14 @@ describe('the thread', () => {
     expect(events).toEqual([{ type: 'content-moved', provider }]);
   });
 
-  test('an add while none runs is refused, also one of more than fits on its way', async () => {
+  test('an add is refused while no thread runs, also a large one', async () => {
     const { engine, worker, events } = await place.open('a');
     await worker().terminate();
     expect(events.map(({ type }) => type)).toEqual(['content-died']);
     await expect(engine.add(oneFile(6), noProgress)).rejects.toMatchObject({ code: 'unavailable' });
   });
 
-  test('once a pin is removed, nothing more is told of it', async () => {
+  test('a removed pin causes no further events', async () => {
     const { engine } = await place.open('a');
     const told: string[] = [];
     engine.pin(nobodysCid(1));
@@ -495,7 +495,7 @@ describe('the thread', () => {
     expect(events).toEqual([]);
   });
 
-  test('a first start that fails is told with its reason and tried again', async () => {
+  test('a first start that fails is reported with its reason, and is tried again', async () => {
     const events: EngineEvent[] = [];
     const other = createServer().listen(0, '127.0.0.1');
     await once(other, 'listening');
@@ -511,7 +511,7 @@ describe('the thread', () => {
     await until(() => events.some(({ type }) => type === 'content-restarted'));
   });
 
-  test('after the stop every call says so', async () => {
+  test('after the stop, every call fails with that cause', async () => {
     const { engine, stop } = await place.open('a');
     await stop();
     await expect(engine.usage()).rejects.toMatchObject({ code: 'stopped' });
@@ -573,8 +573,8 @@ describe('network keys', () => {
   });
 });
 
-describe('who is let in', () => {
-  test('a host that no member calls its own gets no block, and the listening side says so', async () => {
+describe('admission', () => {
+  test('a host that belongs to no member gets no block, and the listener reports it', async () => {
     const source = await place.openHere('a');
     const item = await source.engine.add(entriesOf({ f: bytesOf(5, 1000) }), noProgress);
     const stranger = await place.openHere('b');
@@ -586,7 +586,7 @@ describe('who is let in', () => {
     expect(source.refused[0]).toMatchObject({ code: 'not-a-member', peer: peerId });
   });
 
-  test('one that is named a moment later was kept waiting; one that is no more is cut off', async () => {
+  test('a host waits until it is listed as a provider, and is cut off once it is not', async () => {
     const source = await place.openHere('a');
     const one = await source.engine.add(entriesOf({ f: bytesOf(6, 1000) }), noProgress);
     const two = await source.engine.add(entriesOf({ f: bytesOf(7, 1000) }), noProgress);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createAdmission } from '../../../../src/content/transfer/admission.ts';
 
-test('who is named is let in at once, who is named while it waits a moment later', async () => {
+test('a listed host is admitted at once, and a waiting one as soon as it is listed', async () => {
   const admission = createAdmission(60_000);
   admission.set(['a']);
   expect(await admission.admits('a')).toBe(true);
@@ -15,7 +15,7 @@ test('who is named is let in at once, who is named while it waits a moment later
   expect(admission.has('b')).toBe(false);
 });
 
-test('nobody waits for ever, and only so many wait at once', async () => {
+test('the wait is limited in time, and in the number of hosts', async () => {
   const admission = createAdmission(1);
   expect(await admission.admits('a')).toBe(false);
   const patient = createAdmission(60_000);

@@ -85,7 +85,7 @@ async function relayTo(address: string) {
   };
 }
 
-test('parts of a block are a sign of life, questions of the other side are none', () => {
+test("parts of a block count as a sign of life, but the peer's requests don't", () => {
   const seen: string[] = [];
   const stream = { onData: () => void seen.push('taken') };
   noticeBytes(stream, () => seen.push('told'));
@@ -97,7 +97,7 @@ test('parts of a block are a sign of life, questions of the other side are none'
   expect(seen).toEqual(['taken', 'told', 'taken', 'told', 'taken']);
 });
 
-test('a public address on the network card is told to others, the one of now', async () => {
+test('the current public address of the network card is announced', async () => {
   const { engine } = await place.openHere('a', { listen: ['/ip4/0.0.0.0/tcp/0'] });
   for (const address of ['5.9.0.1', '5.9.0.2']) {
     const card = onCard(address);
@@ -216,7 +216,7 @@ test.each(protocols)('$protocol: a frozen machine keeps no others waiting', asyn
   await Promise.all([asker, living, still].map((host) => host.stop()));
 });
 
-test('what a member makes up of content hosts keeps nobody from the real ones', async () => {
+test("a member's false addresses do not keep a node from the real content hosts", async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   try {
     const source = await place.openHere('a');
@@ -251,7 +251,7 @@ test('content of a host that nobody can dial is copied', async () => {
   }
 });
 
-test('addresses that come later are told when they are there, once', async () => {
+test('addresses that appear later are announced once', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   const card = onCard('127.0.0.1');
   try {
@@ -271,7 +271,7 @@ test('addresses that come later are told when they are there, once', async () =>
   }
 });
 
-test('of a machine with many networks no more addresses are told than gossip carries', async () => {
+test('a machine with many networks announces no more addresses than gossip carries', async () => {
   const { engine } = await place.openHere('a', { listen: ['/ip4/0.0.0.0/tcp/0'] });
   const card = onCard(...Array.from({ length: 40 }, (_, i) => `172.${i}.0.1`));
   const { peerId, addresses } = engine.provider();

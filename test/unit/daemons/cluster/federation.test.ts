@@ -15,7 +15,7 @@ const peer = (peerId: string, addresses: readonly string[]): FederationPeer => {
   return { node: peerId, kind, peerId, addresses, trusted: true };
 };
 
-test('what a member made up reaches no launch, also when the log has it', () => {
+test("a member's invalid record reaches no launch, even if the log has it", () => {
   const made = ['x', '*', '', `${own},${other}`, `${other}1`].map((peerId) => peer(peerId, [at]));
   const mixed = peer(other, ['/x', `${at}/`, at, '/ip4/10.0.0.1/tcp/99999', `${at}/p2p/x`]);
   const view = { secret: '', peers: [...made, peer(own, [at]), mixed] };

@@ -25,7 +25,7 @@ function network() {
   return { asked, peers };
 }
 
-test('who is given with its id is not asked', async () => {
+test('is not asked for its id if the id is configured', async () => {
   const { asked, peers } = network();
   const given = follow({ bootstrapPeers: [`10.0.0.1:1/p2p/${id}`] });
   expect(peers.addresses(given)).toEqual([`/ip4/10.0.0.1/tcp/1/p2p/${id}`]);
@@ -33,7 +33,7 @@ test('who is given with its id is not asked', async () => {
   expect(asked).toEqual([]);
 });
 
-test('who is not is asked with the secret, and left out with a word if it is silent', async () => {
+test('is asked for a missing id with the secret, and is skipped with a note if silent', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-secret-'));
   writeFileSync(join(folder, 'secret'), `${secret}\n`);
   const { asked, peers } = network();
@@ -51,7 +51,7 @@ test('who is not is asked with the secret, and left out with a word if it is sil
   rmSync(folder, { recursive: true });
 });
 
-test('nobody to start from is a reason to wait, unless the template names peers', async () => {
+test('without any bootstrap peer the start waits, unless the template names peers', async () => {
   const server = createServer((_, response) => {
     response.write(JSON.stringify({ cluster: { secret } }), () => response.end());
   }).listen(0, '127.0.0.1');

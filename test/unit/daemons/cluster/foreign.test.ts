@@ -50,7 +50,7 @@ test('the configuration names the field and what is wrong', () => {
   expect(followSchema.safeParse({ clusterName: 'a', initUrl: 'file:///etc' }).success).toBe(false);
 });
 
-test('something to start from, and one source of the secret', () => {
+test('a foreign cluster needs a bootstrap peer or template, and one source of the secret', () => {
   const follow = { clusterName: 'theirs', bootstrapPeers: [] };
   expect(followIssues('f', follow)).toHaveLength(1);
   const initUrl = 'http://theirs.example/service.json';

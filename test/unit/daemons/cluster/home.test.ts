@@ -18,13 +18,13 @@ test("it works with this node's kubo, and nothing is wrong", () => {
   expect(codes({ id: 'ours', error: '' }, place('ours'))).toEqual([]);
 });
 
-test("somebody else's kubo at the address of ours asks for a new start, and both are named", () => {
+test("another kubo at our kubo's address calls for a restart, and both are named", () => {
   const [problem] = kuboProblems({ id: 'theirs', error: '' }, place('ours'));
   expect(problem?.code).toBe('outdated');
   expect(problem?.text).toContain("the kubo theirs; this node's is ours");
 });
 
-test('nobody at its address while our kubo answers: that one has moved', () => {
+test("a peer that can't reach our running kubo is outdated, because that kubo has moved", () => {
   expect(codes({ id: '', error: 'refused' }, place('ours'))).toEqual(['outdated']);
   expect(codes({ id: '', error: 'refused' }, place(null))).toEqual(['kubo-unreachable']);
 });

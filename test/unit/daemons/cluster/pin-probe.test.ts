@@ -23,7 +23,7 @@ test('a long list is taken whole as long as it goes on', async () => {
   expect(await pins.probe(client, 'own')).toEqual({ pins: 'all of them', problems: [] });
 });
 
-test('one that says nothing is given up within a minute, and asked for again', async () => {
+test('a silent listing is given up within a minute, and requested again', async () => {
   const signals: AbortSignal[] = [];
   const pins = createPinProbe((_client, _own, signal) => {
     signals.push(signal);

@@ -50,7 +50,7 @@ async function clientOf(answer: (url: string, response: ServerResponse) => void)
   return client;
 }
 
-test('who answers is who we expect, or it is an error that names both', async () => {
+test('an unexpected peer id is an error that names both ids', async () => {
   const client = await clientOf((_, response) => response.end(JSON.stringify(idAnswer)));
   expect((await askId(client, own, soon())).version).toBe('1.1.0');
   expect((await askId(client, null, soon())).id).toBe(own);
@@ -78,7 +78,7 @@ test('a daemon that may be starting is asked for its id only after the state of 
   expect(await askedBy()).toEqual([afterStartPath, '/id']);
 });
 
-test('who has no kubo answers all the same', async () => {
+test('a peer without a kubo still reports its id', async () => {
   const ipfs = { addresses: null, error: 'connection refused' };
   const client = await clientOf((_, response) =>
     response.end(JSON.stringify({ ...idAnswer, ipfs })),
@@ -149,7 +149,7 @@ test('only a valid ping counts', async () => {
   expect(await pingingPeers(client, soon())).toEqual(new Set(['a']));
 });
 
-test('whose pin it is, and how many are in which state', () => {
+test('a pin is matched to a peer by its allocations, and pins are counted by state', () => {
   const pin = { cid, name: '', replication_factor_min: 1, replication_factor_max: 2 };
   expect(isFor({ ...pin, allocations: [] }, 'a')).toBe(true);
   expect(isFor({ ...pin, allocations: null }, 'a')).toBe(true);

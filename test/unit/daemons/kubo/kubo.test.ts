@@ -242,7 +242,7 @@ test('a repo with more objects than can be counted in time still tells its size 
   expect(stock).toEqual({ repoBytes: 96, storageMax: 100, objects: null, pins: 1 });
 });
 
-test('one that does not say who it is, is none', async () => {
+test('a kubo that does not report its id fails the check', async () => {
   const client = await answering({ 'swarm/peers': { Peers: null } });
   await expect(kubo().check(client, soon(), null)).rejects.toThrow(/HTTP 500/);
 });

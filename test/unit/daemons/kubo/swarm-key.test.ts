@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-test('written once, kept, and taken away when it is not wanted any more', async () => {
+test('the key is written once, kept, and removed when it is no longer wanted', async () => {
   await setSwarmKey(folder, cluster, true);
   expect(readFileSync(file(), 'utf8')).toBe(cluster);
   await setSwarmKey(folder, cluster, true);

@@ -117,7 +117,7 @@ test('a synced node tells every field', async () => {
   expect(scoreAfter([[finding, 0]])).toBe(100);
 });
 
-describe('how far it has come', () => {
+describe('sync progress', () => {
   test.each([
     [
       'the next block is being fetched',
@@ -151,7 +151,7 @@ describe('how far it has come', () => {
     expect(scoreAfter(looks)).toBe(80);
   });
 
-  test('the same stillness while following is one', async () => {
+  test('a height that stands still while the node follows the chain is a stall', async () => {
     const node = await startNode(lotusMethods(), {
       ...synced,
       'Filecoin.ChainHead': headAt(100, 3600),
@@ -208,7 +208,7 @@ describe('a method that is missing costs its one field', () => {
     ]);
   });
 
-  test('no wallet is no wallet, also as null', async () => {
+  test('an empty or null list of wallets means no wallet', async () => {
     for (const result of [[], null]) {
       const node = await startNode(lotusMethods(), {
         ...synced,
@@ -231,7 +231,7 @@ describe('a method that is missing costs its one field', () => {
   });
 });
 
-describe('one odd answer of ten costs its field, and never the whole look', () => {
+describe('one odd answer costs its field, and never the whole probe', () => {
   test.each([
     ['Filecoin.Version', 'version', 'unavailable'],
     ['Filecoin.NetPeers', 'peers_count', 'unavailable'],
@@ -280,7 +280,7 @@ describe('a node that can not be asked', () => {
   });
 });
 
-test('what a real Forest answered offline is told as it is: behind, and without peers', async () => {
+test("a real Forest's offline answers are reported as behind and without peers", async () => {
   const methods = forestMethods();
   // Its recording has no head: the genesis block of the calibration network.
   methods.set('Filecoin.ChainHead', {
@@ -376,7 +376,7 @@ test("Forest's snapshot download is a stall only if it stands still", async () =
   expect(after(first)).toBeLessThan(60);
 });
 
-test('whose command line it is', () => {
+test('a command line is recognised as that of Lotus or Forest', () => {
   const { matches } = createLotus();
   expect(matches(['/usr/bin/lotus', 'daemon', '--api', '1234'])).toBe(true);
   expect(matches(['forest', '--chain', 'calibnet'])).toBe(true);

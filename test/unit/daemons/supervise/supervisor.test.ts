@@ -220,7 +220,7 @@ test.each<[string, SuperviseEvent]>([
   it.untilStart(1000);
 });
 
-test('held back, a silent daemon is told as unresponsive and left alone', () => {
+test('without auto-heal, a silent daemon is reported as unresponsive and left alone', () => {
   const it = running();
   it.step({ type: 'auto-heal', on: false });
   it.pass(600_000, false);
@@ -315,7 +315,7 @@ test('silence within the cool-down waits, and an answer meanwhile ends it', () =
   expect(it.told.at(-1)).toBe('daemon-recovered');
 });
 
-test('a start that answers and gets on is not cut off; one that stands still is', () => {
+test('a start that makes progress is not cut off, and one that makes none is', () => {
   const it = world();
   it.step({ type: 'found', pid: null });
   it.spawn();
@@ -328,7 +328,7 @@ test('a start that answers and gets on is not cut off; one that stands still is'
   expect(it.done.at(-1)).toMatchObject({ type: 'stop', reason: 'not-ready' });
 });
 
-test('a start that answers nobody yet is not cut off while it works on its disk', () => {
+test('a start that does not answer yet is not cut off while it works on its disk', () => {
   const it = world();
   it.step({ type: 'found', pid: null });
   it.spawn();
@@ -373,7 +373,7 @@ test('the daemon of a removed node is stopped, and starts only when the node is 
   expect(it.done.at(-1)).toMatchObject({ type: 'start' });
 });
 
-test('one that hangs is found out also beside a kubo that misses a look now and then', () => {
+test('a hung daemon is noticed even if its kubo misses a probe now and then', () => {
   const it = running();
   it.pass(60_000);
   for (let i = 0; i < 4; i++) {
@@ -385,7 +385,7 @@ test('one that hangs is found out also beside a kubo that misses a look now and 
   expect(it.done.at(-1)).toMatchObject({ type: 'stop', reason: 'unresponsive' });
 });
 
-test('one that was silent already when its kubo was found to hang is not ended for it', () => {
+test('a daemon that was silent because its kubo hung is not stopped for that', () => {
   const it = running({ lastHealMs: 0 });
   it.pass(11_000, false);
   expect(it.view().state).toBe('unresponsive');
@@ -427,7 +427,7 @@ test.each<[string, (it: ReturnType<typeof world>) => void]>([
   expect(it.view()).toMatchObject({ state: 'running', failures: 0, held: null });
 });
 
-test('one that waits for its kubo can be stopped', () => {
+test('a daemon that waits for its kubo can be stopped', () => {
   const it = world();
   it.step(missing('kubo'));
   it.step({ type: 'found', pid: null });
@@ -449,7 +449,7 @@ test('an adopted process keeps its pid; one that a person had stopped is ended',
   expect(stopped.done).toEqual([{ type: 'stop', pid: 42, reason: 'asked' }]);
 });
 
-test('force does not wait for a cool-down, and nobody else gets past it', () => {
+test('a forced start skips the cool-down, and no other start does', () => {
   const it = running({ lastHealMs: 0 });
   it.exit();
   it.step({ type: 'ask', what: 'start', force: false });
@@ -459,7 +459,7 @@ test('force does not wait for a cool-down, and nobody else gets past it', () => 
   expect(it.starts()).toBe(2);
 });
 
-test('the end of the agent ends the daemon and leaves what is wanted as it was', () => {
+test("the agent's stop ends the daemon, and keeps its desired state", () => {
   const it = running();
   it.step({ type: 'shutdown' });
   expect(it.done.at(-1)).toMatchObject({ type: 'stop', reason: 'shutdown' });
@@ -469,7 +469,7 @@ test('the end of the agent ends the daemon and leaves what is wanted as it was',
   expect(it.machine.record()).toMatchObject({ desired: 'started' });
 });
 
-test('news of a process that is gone change nothing', () => {
+test('events of a process that is gone change nothing', () => {
   const it = running();
   const old = it.pid();
   it.exit();

@@ -68,7 +68,7 @@ test('where service and follower run on one node it is the service that the clus
   expect(failures).toEqual([]);
 });
 
-test('a follower alone is known itself', async () => {
+test('a follower without a service is the daemon that the cluster knows', async () => {
   const { federation, known } = open('off');
   await federation.announce(follower, never);
   await federation.stop();
@@ -100,7 +100,7 @@ test('many container networks do not push out the address that others reach', as
   expect(told).toContain('/ip4/192.168.1.5/tcp/9196');
 });
 
-test('a member that always says something new fills no log, and its last word gets in', async () => {
+test('a member whose record keeps changing is rate-limited, and its last record is stored', async () => {
   const { federation, known, proposed, ask, pass } = open('off');
   const say = (from: string, text: string) => {
     const told = { kind: follower.kind, peerId: peerIdFor(text), addresses: [] };
@@ -138,7 +138,7 @@ test.each([
   await federation.stop();
 });
 
-test('a daemon that changes too fast is said again until it gets in, and that is no failure', async () => {
+test('a rate-limited record is sent again until it is stored, without a failure', async () => {
   const { federation, known, node, held, failures, pass } = open('off');
   for (let i = 0; i < 10; i++) node.peers.pace.take('a', 'cluster-daemon');
   const told = federation.announce(follower, never);

@@ -25,11 +25,11 @@ async function round(importQueue: ImportQueue, cids: readonly string[], tookMs: 
 
 const letters = [...'abcdefghijklmnopqrst'];
 
-test('short ones are waited for, and all get in at once', async () => {
+test('a round waits for short imports, and completes them all', async () => {
   expect(await round(createImportQueue(), letters, 10)).toBe(letters.join(''));
 });
 
-test('long ones go beside, so many at once, and the next begin where the last ended', async () => {
+test('long imports run in the background up to a limit, and the next round continues', async () => {
   const importQueue = createImportQueue();
   expect(await round(importQueue, letters, 60_000)).toBe('abcdefgh');
   expect(await round(importQueue, letters, 60_000)).toBe('');

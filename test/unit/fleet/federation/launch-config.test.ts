@@ -26,7 +26,7 @@ test('a note is replaced as a whole, never written over', async () => {
   expect(readdirSync(folder)).toEqual(['federation.json']);
 });
 
-test('half a note of an older version is one that holds no longer, and stops nobody', async () => {
+test('a torn note of an older release counts as outdated, and causes no error', async () => {
   const notes = createLaunchNotes(dataFolder);
   await notes.write(type, note);
   writeFileSync(join(dataFolder, 'daemons', type, 'federation.json'), '{"trusted":"a b","addr');

@@ -16,7 +16,7 @@ function open(free: Record<string, number>, folder: string | null = null) {
 }
 const pin = (cid: string) => ({ cid, bytes: 2 * gigabyte });
 
-test('who has too little is named, and who has told nothing holds up nobody', async () => {
+test('a node with too little room is named, and one without a report delays nothing', async () => {
   const { room } = open({ a: 9 * gigabyte, b: 3 * gigabyte });
   await room.refresh('a');
   expect(room.lacking(pin('x'), ['a', 'unknown'])).toBeNull();

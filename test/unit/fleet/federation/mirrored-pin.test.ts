@@ -54,7 +54,7 @@ test.each([
   expect(wantedOf(pin, record, isMember)).toMatchObject({ min: factor, max: factor, peers });
 });
 
-test('who was forgotten makes nobody else hold what it held', () => {
+test("a forgotten node's copy is not given to another peer", () => {
   expect(wantedOf(pinOn('a', 'b', 'forgotten'), record, isMember)).toMatchObject({
     min: 2,
     peers: ['cluster-a', 'cluster-b'],

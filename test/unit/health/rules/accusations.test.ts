@@ -4,7 +4,7 @@ import { accusationsMax, createAccusations } from '../../../../src/health/rules/
 
 const of = (peer: string, beat: number, incarnation = 1) => ({ peer, incarnation, beat });
 
-test('accusers are those whose newest record names the peer at its newest word', () => {
+test("an accusation counts if it is in the accuser's newest record and is not outdated", () => {
   const accusations = createAccusations();
   const accusers = (peer: string, beat: number) => accusations.of(peer, of(peer, beat)).sort();
   accusations.replace('a', [of('x', 5), of('y', 2)]);
@@ -21,7 +21,7 @@ test('accusers are those whose newest record names the peer at its newest word',
   expect(accusers('x', 0)).toEqual([]);
 });
 
-test('what one accuser says is bounded', () => {
+test('the accusations of one accuser are bounded', () => {
   const accusations = createAccusations();
   const many = Array.from({ length: accusationsMax + 1 }, (_, i) => of(`x${i}`, 1));
   accusations.replace('a', many);

@@ -11,7 +11,7 @@ import { createVirtualCluster } from '../../../virtual-cluster/virtual-cluster.t
 const seeds = Array.from({ length: 12 }, (_, i) => i + 1);
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`);
 
-describe('a calm flock', () => {
+describe('a cluster without faults', () => {
   test.each(seeds)('nobody is blamed (seed %i)', (seed) => {
     const cluster = createVirtualCluster({ seed, count: 12 });
     cluster.runUntil(60_000);
@@ -54,7 +54,7 @@ describe('a node whose loop stands still for 2 s, again and again', () => {
     expect(failed.filter(({ peer }) => peer !== 'n1' && peer !== 'n4')).toEqual([]);
   });
 
-  test('it doubts itself, and no longer once its loop turns', () => {
+  test('doubts its own judgement, until its loop runs normally again', () => {
     const cluster = createVirtualCluster({ seed: 5, count: 5 });
     cluster.runUntil(5000);
     cluster.stall('n1', 2000);
@@ -158,7 +158,7 @@ test.each([6, 20])('among %i a witness that was not needed looks again now and t
   expect((cluster.steps() - before) / count).toBeLessThan(10 * 20);
 });
 
-test('a node that says that it leaves is left, and nobody calls it failed', () => {
+test('a node that announces its stop is `left`, and no member calls it failed', () => {
   const cluster = createVirtualCluster({ seed: 9, count: 5 });
   cluster.runUntil(5000);
   cluster.leave('n4');
@@ -238,7 +238,7 @@ describe('deadlines of one detector', () => {
   }
   const upTo = (ms: number): number[] => Array.from({ length: ms / 50 }, (_, i) => (i + 1) * 50);
 
-  test('who answers neither directly nor through others is suspect', () => {
+  test('a member that answers neither directly nor through others is suspect', () => {
     expect(blamedAt(upTo(2200))).toBe(true);
   });
 
@@ -310,14 +310,14 @@ describe('a member that accuses another of what it never did', () => {
     return detector.view('x')?.state;
   }
 
-  test('with a word that the accused never said, nobody believes it', () => {
+  test('an accusation of a heartbeat that the accused never sent is ignored', () => {
     expect(stateAfter({ incarnation: 7, beat: 1e9 })).toBe('alive');
     expect(stateAfter({ incarnation: 8, beat: 0 })).toBe('alive');
     // Up to its newest word it may be true, as long as it says nothing more.
     expect(stateAfter({ incarnation: 7, beat: 1 })).toBe('failed');
   });
 
-  test('with a word that may be on its way, the accused answers above it', () => {
+  test('the accused refutes a plausible accusation with a higher heartbeat number', () => {
     const detector = createFailureDetector({
       self: 'x',
       own: () => ({ incarnation: 7, beat: 3 }),
@@ -335,7 +335,7 @@ describe('a member that accuses another of what it never did', () => {
   });
 });
 
-test('a node was heard when it spoke, not when others passed that on', () => {
+test('a record counts from when it was published, not from when it was relayed', () => {
   const detector = createFailureDetector({
     self: 'me',
     own: () => ({ incarnation: 1, beat: 1 }),

@@ -41,7 +41,7 @@ describe('a member that flaps', () => {
     expect(flapsForMs(flaps, nowMs + 10 * minutes)).toBe(0);
   });
 
-  test('goes on flapping by one return before, and not by one after', () => {
+  test('keeps flapping after a return within ten minutes, but not after a later one', () => {
     const early = nowMs + 9 * minutes;
     expect(flapsForMs(afterReturn(flaps, early, early), early)).toBe(4 * minutes);
     const late = nowMs + 10 * minutes;

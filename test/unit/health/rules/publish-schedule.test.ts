@@ -18,7 +18,7 @@ function spoken(members: number): PublishSchedule {
   return saying;
 }
 
-test('the first word is due whatever it is', () => {
+test('the first record is due whatever it holds', () => {
   expect(createPublishSchedule(0).due({ score: null, grade: null }, 5, 0)).toBe('news');
 });
 
@@ -42,14 +42,14 @@ test.each([
   expect(atMs === 0 ? first : saying.due(now, members, atMs)).toBe(due);
 });
 
-test('another grade of a moment, as when the leader is lost, is not told in a crowd', () => {
+test('in a large cluster a brief change of grade, as in a failover, is not published', () => {
   const saying = spoken(100);
   for (const atMs of [1000, 5000, 10_000]) expect(saying.due(degraded, 100, atMs)).toBe(null);
   expect(saying.due(healthy, 100, 11_000)).toBe(null);
   expect(saying.due(degraded, 100, 12_000)).toBe(null);
 });
 
-test('a score that is back before it was told is not told', () => {
+test('a score that recovers before it was published is not published', () => {
   const saying = spoken(100);
   for (const [now, atMs] of [
     [less, 5000],
@@ -86,14 +86,14 @@ test.each([
   }
 });
 
-test('another grade that came too early is said with the next word that the node wins', () => {
+test('a change of grade that exceeds the burst is published once the rate allows it', () => {
   const saying = spoken(5);
   for (let i = 0; i < 4; i += 1) saying.said(i % 2 === 0 ? degraded : healthy, 5, i);
   expect(saying.due(degraded, 5, 5)).toBe(null);
   expect(saying.due(degraded, 5, 10_003)).toBe('news');
 });
 
-test('a word lasts for three of its turns, however large the cluster', () => {
+test('a record is valid for three publishing periods, however large the cluster', () => {
   expect([1, 5, 100].map(recordLastsMs)).toEqual([30_000, 30_000, 600_000]);
 });
 

@@ -27,7 +27,7 @@ test('in any order, with repeats, every member ends with its newest record', () 
   );
 });
 
-test('who is no member any more is forgotten', () => {
+test('the record of a former member is forgotten', () => {
   const book = createRecordTable<{ incarnation: number; beat: number }>();
   book.setMembers(['a']);
   expect(book.take('a', { incarnation: 1, beat: 1 }, 5)).toBe(true);

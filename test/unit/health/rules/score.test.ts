@@ -152,12 +152,12 @@ describe('each reason alone', () => {
     expect(component.score).toBe(100 - deductions[code]);
   });
 
-  test('every reason that there is can come about', () => {
+  test('every defined reason can occur', () => {
     const seen = new Set(alone.map(([code]) => code));
     expect(codes.filter((code) => !seen.has(code))).toEqual([]);
   });
 
-  test('nothing wrong is 100', () => {
+  test('a node without problems scores 100', () => {
     const all = [
       agentComponent(fineAgent),
       machineComponent(fineMachine),

@@ -9,7 +9,7 @@ test('a link counts as cut after ten seconds without a break', () => {
   expect(watch([], 11_000)).toEqual([]);
 });
 
-test('the word of either side makes one cut, while both run', () => {
+test('a report from either side makes one cut, while both nodes run', () => {
   const unlinked: Record<string, string[]> = { a: ['b', 'd'], b: ['a'], c: ['b'], d: ['c'] };
   const cuts = cutsAmong([...'abcd'], (peer) => ({
     state: peer === 'd' ? 'failed' : 'alive',

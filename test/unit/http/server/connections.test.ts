@@ -48,7 +48,7 @@ function ask(at: number, bytes: string, closes = false): Promise<string> {
 const head = (line: string, ...more: string[]): string =>
   `${[line, 'Host: localhost', ...more].join('\r\n')}\r\n\r\n`;
 
-test('who has closed its side gets an answer that takes its time', async () => {
+test('a client that has half-closed its connection still gets a slow answer', async () => {
   const { agent, at } = await open();
   const { status } = agent;
   agent.status = async () => {
@@ -59,7 +59,7 @@ test('who has closed its side gets an answer that takes its time', async () => {
   expect(text).toMatch(/^HTTP\/1\.1 200 OK\r\n[\s\S]*"master-1"/);
 });
 
-test('who has closed its side follows no events', async () => {
+test('a client that has half-closed its connection gets no event stream', async () => {
   const { agent, at } = await open();
   const text = await ask(at, head('GET /v1/events HTTP/1.1', 'Accept: text/event-stream'), true);
   expect(text).toContain('200 OK');
@@ -174,7 +174,7 @@ test('what still comes after the answer to an upload is read for a minute, no lo
   expect(await answer).toContain('HTTP/1.1 507');
 });
 
-test('who is sent events and never ends a body of its own hears them on', async () => {
+test("an event stream goes on although its request's body never ends", async () => {
   const { agent, at } = await open();
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const type = 'Accept: text/event-stream';

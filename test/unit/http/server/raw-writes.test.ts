@@ -160,7 +160,7 @@ describe('answers', () => {
     expect(bugs).toHaveLength(thrown instanceof AgentError ? 0 : 1);
   });
 
-  test('who may not write is told so', async () => {
+  test('a caller without the right to write is refused with the reason', async () => {
     const { at, agent } = await open();
     const wrong = requestOf({}).replace(token, 'a'.repeat(64));
     expect((await one(at, wrong)).status).toBe(401);
@@ -217,7 +217,7 @@ describe('connections', () => {
     expect(text).toContain('200 OK');
   });
 
-  test('so does one whose write is slow and followed by a read', async () => {
+  test('a client that ends its side after a slow write and a read gets both answers', async () => {
     const { at, agent } = await open();
     const { propose } = agent;
     agent.propose = async (...given) => {

@@ -194,7 +194,7 @@ describe('the port for administration is open neither to the network nor to any 
     expect((await server.inject('/v1/index/embeddings')).statusCode).toBe(200);
   });
 
-  test('what means the leecher itself is not to be sent to another node as it is', async () => {
+  test("a leecher's refusal of a request about itself does not advise to resend it unchanged", async () => {
     const { agent, server } = portOf(createTestAgent({ role: 'leecher' }));
     const detailOf = async (method: 'POST' | 'PUT' | 'DELETE', url: string) =>
       (await server.inject({ method, url, headers: auth })).json().detail;
@@ -213,7 +213,7 @@ describe('the port for administration is open neither to the network nor to any 
   });
 });
 
-describe('what goes wrong is told as a problem document', () => {
+describe('errors are problem documents', () => {
   test.each(
     Object.entries(problemKinds).map(([code, kind]) => [code as ErrorCode, kind.status] as const),
   )('%s is %i', async (code, status) => {
@@ -234,7 +234,7 @@ describe('what goes wrong is told as a problem document', () => {
     expect(bugs.length).toBe(code === 'internal' ? 1 : 0);
   });
 
-  test('a bug of ours tells no stack and no inner text', async () => {
+  test('an internal error reveals no stack and no inner text', async () => {
     const { agent, server, bugs } = portOf();
     agent.failNext = new TypeError('cannot read secret of undefined');
     const answer = await server.inject({

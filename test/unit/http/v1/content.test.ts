@@ -301,7 +301,7 @@ describe('over HTTP', () => {
       },
     );
 
-    test('an empty file and HEAD know none', async () => {
+    test('is ignored for an empty file and for HEAD', async () => {
       const range = 'bytes=0-1';
       const none = { status: 200, range: null, body: '' };
       expect(await ask({ range }, 'GET', '')).toEqual({ ...none, length: '0' });
@@ -502,7 +502,7 @@ describe('over HTTP', () => {
     expect((await fetch(`${url}/livez`)).status).toBe(200);
   });
 
-  test('who follows from far back gets every event, however many there are', async () => {
+  test('a client that follows from far back gets every event, however many there are', async () => {
     const { agent, url } = await setUp();
     const count = 1500;
     const type = 'x'.repeat(600);
@@ -522,7 +522,7 @@ describe('over HTTP', () => {
     await until(() => agent.listeners === 0);
   });
 
-  test('HEAD of what has no end, or is long in the making, is the head alone', async () => {
+  test('HEAD of an endless or slow response returns only the headers', async () => {
     const { agent, url } = await setUp();
     agent.recovery.backup = () => Promise.reject(new Error('a backup is made'));
     const signal = AbortSignal.timeout(60_000);
@@ -537,7 +537,7 @@ describe('over HTTP', () => {
     expect(await head('/v1/backup', '*/*')).toEqual([200, 'application/octet-stream']);
   });
 
-  test('who goes on after a number that this node never gave begins anew and is told', async () => {
+  test('a client that resumes after an unknown number starts anew, and gets a notice', async () => {
     const { agent, url } = await setUp();
     agent.emit('first');
     const page = await (await fetch(`${url}/v1/events?after=500`)).json();
@@ -562,7 +562,7 @@ describe('over HTTP', () => {
     }
   });
 
-  test('a follower who was told nothing yet knows where to go on', async () => {
+  test('a stream gives a position to resume from before its first event', async () => {
     const { agent, url } = await setUp();
     for (const [type, id] of [
       ['first', 0],

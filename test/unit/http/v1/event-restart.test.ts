@@ -35,7 +35,7 @@ async function follow(
   };
 }
 
-test('events around a restart reach who comes back before the history is open', async () => {
+test('a client that reconnects before the history is open gets the events of a restart', async () => {
   const before = createUntypedLog(() => 0);
   const first = await openEventStore({ dir });
   await before.attach(first);

@@ -71,7 +71,7 @@ test('it looks again only when something was applied, and at the end of the time
   expect(looks).toHaveBeenCalledTimes(3);
 });
 
-test('who has closed its side is waited for no longer, and answered', async () => {
+test('the wait ends with an answer when the client half-closes its connection', async () => {
   const { port } = setUp();
   const { port: number } = await port.listen();
   const socket = connect({ host: '127.0.0.1', port: number, allowHalfOpen: true });
@@ -82,7 +82,7 @@ test('who has closed its side is waited for no longer, and answered', async () =
   expect(await readText(socket)).toMatch(/^HTTP\/1\.1 404 /);
 });
 
-test('only so many may wait, and their places are free again', async () => {
+test('the number of waiting clients is limited, and their places are freed', async () => {
   const { agent, looks, get } = setUp();
   const waiting = Array.from({ length: 256 }, () => get('waitMs=60000'));
   while (looks.mock.settledResults.filter(({ type }) => type === 'fulfilled').length < 256)

@@ -11,7 +11,7 @@ function from(host: string): MultiaddrConnection {
   return Object.assign(new EventTarget(), { remoteAddr }) as unknown as MultiaddrConnection;
 }
 
-test('an address full of connections that say nothing keeps no other address out', () => {
+test('silent connections from one address keep no other address out', () => {
   const handshakes = createHandshakeLimiter();
   const silent = Array.from({ length: 500 }, () => from('10.0.0.1'));
   const waiting = silent.filter(handshakes.admits);

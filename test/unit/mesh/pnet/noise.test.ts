@@ -42,7 +42,7 @@ function echoOf(stream: Stream, sent: Buffer): Promise<Buffer> {
   });
 }
 
-test('no piece that comes costs an exception', async () => {
+test('reading pieces of any size throws no exception internally', async () => {
   const [a, b] = await Promise.all([makeHost(), makeHost()]);
   await b.handle('/echo/1', (stream) =>
     stream.addEventListener('message', ({ data }) => void stream.send(data.subarray())),

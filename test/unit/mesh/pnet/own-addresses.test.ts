@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ownAddresses } from '../../../../src/mesh/host.ts';
 
-test('without a file descriptor to look with they are as they were', () => {
+test('the last addresses are kept while no file descriptor is free', () => {
   let isFree = true;
   const addressManager = {
     getAddressesWithMetadata: () => {

@@ -115,7 +115,7 @@ describe('keys', () => {
     }
   });
 
-  test('who knows only an accepted key is let in and answered in it, not dialled', async () => {
+  test('a peer that has only an accepted key is admitted with it, but not dialled with it', async () => {
     const ours = await guarded(() => ring(c, a, b));
     for (const key of [a, b, c]) await talk(await plain(key), ours);
     expect(ours.refused).toEqual([]);
@@ -180,7 +180,7 @@ describe('keys', () => {
   });
 });
 
-describe('first words', () => {
+describe('the first bytes of a connection', () => {
   /** What the listener sends to a dialler that writes these pieces after its nonce. */
   async function dialler(made: Made) {
     const [address = ''] = made.host.getMultiaddrs().map((each) => each.toString());
@@ -204,7 +204,7 @@ describe('first words', () => {
   const under = (key: string, nonce: Uint8Array, text: Uint8Array): Buffer =>
     Buffer.from(xsalsa20(nonce, Buffer.from(key, 'hex')).update(text));
 
-  test('cut at every boundary they are the same words', async () => {
+  test('are recognised wherever they are cut into two packets', async () => {
     const ours = await guarded(() => ring(b, a, c));
     for (let cut = 1; cut < words.length; cut++) {
       const { socket, nonce, heard } = await dialler(ours);
@@ -255,7 +255,7 @@ describe('first words', () => {
     await talk(await plain(a), ours);
   });
 
-  test('strangers wear nothing out', async () => {
+  test('a hundred refused connections do not affect a valid one', async () => {
     const ours = await guarded(() => ring(c, b, a));
     for (let round = 1; round <= 100; round++) {
       const { socket, ended } = await dialler(ours);

@@ -191,7 +191,7 @@ test('a daemon that should run is named with its machine, and one that was stopp
   );
 });
 
-test('pins that lack copies are told unless they are new, and at once if nodes are too few', () => {
+test('pins that lack copies are reported unless they are new, and at once if nodes are too few', () => {
   const replication = { underReplicated: 1, fetching: 0 };
   const since = (forMs: number) => [alert('under-replicated', null, forMs, false)];
   expect(textsOf({}, { replication, alerts: since(2000) })).toEqual([]);
@@ -239,7 +239,7 @@ test('a rule that names nodes of another cluster is not met by adding any machin
   expect(texts.join()).not.toContain('add a machine');
 });
 
-test('a store that is down is told, and one that only starts is not', () => {
+test('a store that is down is an incident, and one that is starting is not', () => {
   const of = (cause: string) => textsOf({}, { replication: leaderSays(0, minutes(2), cause) });
   expect(of('store-down')[0]).toMatch(/^The copies on worker-2 .* 2 min: .* within 8 min/);
   expect(of('starting')).toEqual([]);

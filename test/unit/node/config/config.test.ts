@@ -140,7 +140,7 @@ describe('sources', () => {
 });
 
 describe('mistakes', () => {
-  test('all are listed at once, each with its field and where it came from', () => {
+  test('are all listed at once, each with its field and its source', () => {
     const text = issuesOf(() =>
       load(
         { role: 'boss', httpPort: '99999' },
@@ -166,7 +166,7 @@ describe('mistakes', () => {
     expect(issuesOf(() => load({ role: 'worker', timing }))).toMatch(expected);
   });
 
-  test('a role that was changed in place makes no mistake of what stood in the file before', () => {
+  test("a role that was changed in place does not make the file's old settings an error", () => {
     const data = mkdtempSync(join(dir, 'changed-'));
     const role = 'leecher';
     const claims = { name: 'w1', role, zone: 'default' };

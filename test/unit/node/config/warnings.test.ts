@@ -26,7 +26,7 @@ test.each([
   expect(codesFor(roles, workersMayLead)).toEqual(codes);
 });
 
-test('who has no vote since nobody can dial it is named', () => {
+test('a member that has no vote because nobody can dial it is named', () => {
   const [one, ...others] = warningsOf(config, [], 'a', ['m2', 'm3']);
   expect([one?.code, others]).toEqual(['not-dialable', []]);
   expect(one?.detail).toContain('m2, m3');
@@ -53,7 +53,7 @@ test.each([
   );
 });
 
-test('a zone that only the configuration knows of is told, with the way to make it count', () => {
+test('a zone that is configured but not certified is reported, with the remedy', () => {
   const members = ['m1', 'm2'].map((name) => {
     return { name, role: 'master', zone: 'a', leads: true } as const;
   });

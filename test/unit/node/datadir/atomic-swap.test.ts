@@ -83,12 +83,12 @@ test.each([0, 1, 2, 3, 4, 5])('interrupted after %i steps it is finished by the 
   expectDone();
 });
 
-test('without a node afterwards the folder belongs to nobody', () => {
+test('a change without a node removes node.json', () => {
   beginChange(dir, { ...change, node: null });
   expect(existsSync(join(dir, 'node.json'))).toBe(false);
 });
 
-test('a file that is no change is damage, and names itself', () => {
+test('an invalid change file is reported as damage, with its name', () => {
   writeFileSync(join(dir, 'change.json'), '{"version":1,"moves":["../x"]}');
   expect(() => finishChange(dir)).toThrow(/change\.json.*moves/s);
 });

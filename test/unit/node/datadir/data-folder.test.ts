@@ -81,7 +81,7 @@ describe('data folder', () => {
     ]);
   });
 
-  test('who the node is survives', async () => {
+  test("the node's identity survives a reopening", async () => {
     const first = openDataFolder(dir);
     expect(first.node()).toBeNull();
     await first.writeNode(member);
@@ -122,7 +122,7 @@ describe('data folder', () => {
     });
   });
 
-  test('a write that fails is told, and the next one is made', async () => {
+  test('a failed write is reported, and the next one is made', async () => {
     const folder = openDataFolder(dir);
     await folder.writeNode(member);
     const failing = folder.changeMember(() => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { openStores } from '../../../../src/node/datadir/stores.ts';
 import { clusterId, epoch, identity, openAt, withFolder } from '../../store/log-fixture.ts';
 
-test('a catalog that can not be closed well keeps the log from nobody', () =>
+test('the log is closed even if closing the catalog fails', () =>
   withFolder(async (dir) => {
     const log = { dir: join(dir, 'log'), clusterId, epoch, identity };
     const stores = await openStores({ catalogDir: join(dir, 'catalog'), log });

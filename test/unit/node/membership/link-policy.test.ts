@@ -44,7 +44,7 @@ test('in a large cluster only the voters and the leader', () => {
   expect(linked(many, 'w9')).toEqual(['w1', 'w2', 'w3', 'w9']);
 });
 
-test('the death of a leader makes nobody dial everybody; who finds none looks ever further', () => {
+test('a node without a leader dials the voters first, and then ever more members', () => {
   const many = directoryOf({ workers: 40, leechers: 3 }, ['w1', 'w2', 'w3']);
   expect(linked(many, null, 0)).toEqual(['w1', 'w2', 'w3']);
   expect(linked(many, null, 1)).toEqual(['w0', 'w1', 'w2', 'w3', 'w10', 'w11', 'w12']);

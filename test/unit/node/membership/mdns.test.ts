@@ -81,7 +81,7 @@ function join(self: string, host: number, { leader, linked, key = newKey }: How 
   return { work, view, said, failures, knows: (of: string) => directory.infoOf(of).addresses };
 }
 
-test('two that know no leader tell each other where they are, and nothing of loopback', async () => {
+test('two nodes without a leader exchange their addresses, except loopback ones', async () => {
   const a = join('a', 1);
   const b = join('b', 2);
   await vi.advanceTimersByTimeAsync(5000);
@@ -92,7 +92,7 @@ test('two that know no leader tell each other where they are, and nothing of loo
   expect([a.failures, b.failures]).toEqual([[], []]);
 });
 
-test('with a leader nobody speaks, but for one answer to a question', async () => {
+test('with a leader, nodes send nothing but one answer to a question', async () => {
   const a = join('a', 1, { leader: 'a' });
   const b = join('b', 2, { leader: 'a' });
   await vi.advanceTimersByTimeAsync(60_000);
@@ -114,7 +114,7 @@ test('a node that was away while the network key changed finds the others, and t
   expect(a.knows('b')).toEqual(['/ip4/192.0.2.2/tcp/1/p2p/b', before]);
 });
 
-test('who is no member is neither believed nor answered', async () => {
+test('a non-member is neither believed nor answered', async () => {
   const a = join('a', 1, { leader: 'a' });
   const stranger = join('stranger', 3);
   await vi.advanceTimersByTimeAsync(10_000);
@@ -122,7 +122,7 @@ test('who is no member is neither believed nor answered', async () => {
   expect([a.said, a.knows('stranger')]).toEqual([[], []]);
 });
 
-test('where a member is that has a link, it says over that', async () => {
+test('the address that mDNS gives is ignored for a member that has a link', async () => {
   const a = join('a', 1, { linked: 'b' });
   const b = join('b', 2);
   await vi.advanceTimersByTimeAsync(10_000);
@@ -130,7 +130,7 @@ test('where a member is that has a link, it says over that', async () => {
   expect(b.knows('a')).toEqual(['/ip4/192.0.2.1/tcp/1/p2p/a', before]);
 });
 
-test('the words of other programs are passed over', async () => {
+test('the packets of other programs are ignored', async () => {
   const a = join('a', 1);
   for (const hear of listeners) hear(Buffer.from('not for us'));
   stop.abort();

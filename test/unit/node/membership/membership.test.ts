@@ -177,7 +177,7 @@ describe('hello', () => {
     expect(directory.infoOf('third').addresses).toEqual(['/ip4/9.9.9.9/tcp/9']);
   });
 
-  test('who was in another epoch is back with its first hello from this one', async () => {
+  test('a member from another epoch is back with its first hello from this epoch', async () => {
     const { membership, epochs } = await setUp();
     const astray = membership.onHello('new', await helloOf('new', { epoch: 'd'.repeat(32) }));
     await expect(astray).rejects.toMatchObject({ code: 'epoch-mismatch' });
@@ -185,7 +185,7 @@ describe('hello', () => {
     expect(epochs).toEqual(['new strayed', 'new returned']);
   });
 
-  test('a machine that is being enrolled gets an answer and is nobody', async () => {
+  test('a machine that is being enrolled gets an answer, but is not recorded as a member', async () => {
     const { membership, directory } = await setUp();
     await membership.onHello('new', await helloOf('new', { certificate: null }));
     expect(directory.certificateOf('new')).toBeNull();
@@ -223,7 +223,7 @@ describe('admission', () => {
     expect(changes).toEqual([]);
   });
 
-  test('who has two certificates of one second does not fill the log by showing them in turn', async () => {
+  test('a member that alternates between two certificates of one second does not fill the log', async () => {
     const { membership, changes } = await setUp();
     const admits = await Promise.all(
       [1, 2].map(async (rank) =>
@@ -271,7 +271,7 @@ describe('admission', () => {
 describe('looking for a cluster', () => {
   const signal = new AbortController().signal;
 
-  test('asks until somebody is in one', async () => {
+  test('asks until a peer is in a cluster', async () => {
     let asked = 0;
     const { membership } = await setUp({
       cluster: { clusterId: null, epoch: null },
@@ -314,7 +314,7 @@ describe('looking for a cluster', () => {
     expect(dialled).toEqual(['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1', '/ip6/fd00::3/tcp/1']);
   });
 
-  test('trouble that lasts is told, with everybody who was asked', async () => {
+  test('a lasting failure is reported, with every peer that was asked', async () => {
     const failed = Promise.withResolvers<string>();
     const stop = new AbortController();
     let monoMs = 0;
@@ -335,7 +335,7 @@ describe('looking for a cluster', () => {
     await expect(search).rejects.toMatchObject({ code: 'stopped' });
   });
 
-  test('a wrong network key is told after a few refusals', async () => {
+  test('a wrong network key is reported after a few refusals', async () => {
     const { membership } = await setUp({
       dial: async () => {
         throw new AgentError('network-key-mismatch', 'another network key');
@@ -384,7 +384,7 @@ test('a newcomer that a full cluster refuses does not ask again', async () => {
   expect(asked).toBe(1);
 });
 
-test('who was forgotten hears how its blocks come back', async () => {
+test('a forgotten node gets advice on how to bring its blocks back', async () => {
   const { membership } = await setUp({
     answer: async () => {
       throw new AgentError('forbidden', 'self was forgotten: it must join anew');

@@ -272,7 +272,7 @@ test('a health record that came before the watcher is given to it later, with it
   expect(given).toMatchObject([['w1', { score: 77 }, 5]]);
 });
 
-test('a word that its own key runs twice is noted, and nothing else that a node says', async () => {
+test("a peer's report of an identity clash is noted, and its other reasons are not", async () => {
   const { service, clashWords, pass } = await setUp({});
   pass(7);
   for (const code of ['store-not-writable', 'identity-clash']) {
@@ -283,7 +283,7 @@ test('a word that its own key runs twice is noted, and nothing else that a node 
   expect(clashWords).toEqual([['identity-clash', 7]]);
 });
 
-test('what a voter says whose key runs on two machines reaches no election', async () => {
+test('the messages of a voter whose key runs on two machines reach no election', async () => {
   const { service, events, clashing } = await setUp({ l1: 'leecher', w1: 'worker' });
   clashing.add('w1');
   clashing.add('l1');

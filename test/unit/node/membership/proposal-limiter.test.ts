@@ -7,7 +7,7 @@ import { paceOf } from './proposal-limiter.ts';
 const through = (count: number, attempt: () => boolean): number =>
   Array.from({ length: count }, attempt).filter(Boolean).length;
 
-test('some at once, then one at a time, and all again after a quiet time', () => {
+test('allows a burst, then one at a time, and a burst again after a quiet time', () => {
   const { pace, pass } = paceOf();
   const flood = (): number => through(50, () => pace.take('l1', 'admit'));
   expect(flood()).toBe(10);
@@ -21,13 +21,13 @@ test('some at once, then one at a time, and all again after a quiet time', () =>
   expect(flood()).toBe(10);
 });
 
-test('nobody pays for another peer, nor for another kind', () => {
+test('each peer and each kind has its own allowance', () => {
   const { pace } = paceOf();
   through(50, () => pace.take('l1', 'admit'));
   expect([pace.take('l2', 'admit'), pace.take('l1', 'safety')]).toEqual([true, true]);
 });
 
-test('who is held back is news once, until it was quiet', () => {
+test('a limited peer is reported once, until it has been quiet', () => {
   const { pace, held, pass } = paceOf();
   through(12, () => pace.take('l1', 'admit'));
   expect(held).toEqual(['admit l1 news', 'admit l1']);

@@ -76,7 +76,7 @@ test('peers that are gone are dialled until the node knows a leader', async () =
   expect(failures).toEqual([]);
 });
 
-test('and again when it has lost everybody: all may have moved, and only names lead to them', async () => {
+test('they are dialled again when all links are lost, since all addresses may have changed', async () => {
   vi.useFakeTimers();
   try {
     const { work, stop, hear, searching, visited } = setUp([at(3)]);
@@ -116,14 +116,14 @@ test('a peer that answers but knows no leader either does not end the search', a
   }
 });
 
-test('and until it stops', async () => {
+test('they are dialled until the node stops', async () => {
   const { work, stop, failures } = setUp();
   stop.abort();
   await work;
   expect(failures).toEqual([]);
 });
 
-test('without a leader it asks who is now where members were, but not whom it knows', async () => {
+test('without a leader, former addresses of members are dialled, except those in use', async () => {
   vi.useFakeTimers();
   try {
     const { work, stop, hear, visited } = setUp([at(1), at(2), at(3), at(4)]);
@@ -143,7 +143,7 @@ test('without a leader it asks who is now where members were, but not whom it kn
   }
 });
 
-test('of many places all get their turn', async () => {
+test('with many former addresses, each gets its turn', async () => {
   vi.useFakeTimers();
   try {
     const places = Array.from({ length: 70 }, (_, i) => at(10 + i));

@@ -25,7 +25,7 @@ function strayed(epochNumber: number, epoch: string) {
   return told;
 }
 
-test('who rejoined an epoch where nobody is hears where the others are, and what to run', () => {
+test("a node in an abandoned epoch is told the others' epoch, and the command to rejoin", () => {
   expect(strayed(0, there)).toEqual([
     expect.stringMatching(
       `master-1 is in epoch ${there}.*rejoin --accept-epoch ${there} --data /data`,
@@ -33,7 +33,7 @@ test('who rejoined an epoch where nobody is hears where the others are, and what
   ]);
 });
 
-test('nobody is sent back to an epoch that was left, nor away from one that is known', () => {
+test('no node is advised to rejoin a past epoch, or to leave one that is established', () => {
   expect(strayed(0, past)).toEqual([]);
   expect(strayed(2, there)).toEqual([]);
 });

@@ -43,7 +43,7 @@ test.each([
   expect(isPassingDiskError(error)).toBe(passes);
 });
 
-test('looks are ever further apart, and so are new starts that did not help', () => {
+test('probes back off, and so do restarts that did not help', () => {
   const looks = [0, 1, 2, 3, 4, 50].map((n) => nextProbeMs({ probes: n, starts: 0, ranMs: 0 }));
   expect(looks).toEqual([5000, 10_000, 20_000, 40_000, minute, minute]);
   // The store fails again a minute after such a start.

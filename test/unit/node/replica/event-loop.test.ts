@@ -256,7 +256,7 @@ describe('event loop', () => {
     expect(vi.getTimerCount()).toBe(pending - 1);
   });
 
-  test('a broken invariant ends the loop: told once, and nothing leaves any more', async () => {
+  test('a broken invariant is reported once and ends the loop, which then sends nothing', async () => {
     const { loop, told, steps } = setUp({
       ready: () => {
         throw new InvariantError('broken');

@@ -136,7 +136,7 @@ describe('proposer', () => {
     expect(sent).toHaveLength(2);
   });
 
-  test('what is wanted of a pin carries the time by which pins end', async () => {
+  test('a change of a pin carries the wall time by which pins expire', async () => {
     const { sent, answer, turn, propose } = setUp();
     const pin = pinPut('bafkreitest', {});
     const all = [command, pin, { type: 'batch' as const, commands: [pin, command] }];
@@ -149,7 +149,7 @@ describe('proposer', () => {
     await Promise.all(proposed);
   });
 
-  test('a refusal by a code that only a newer leader knows can still be told', async () => {
+  test('a refusal with a code that only a newer leader knows is still reported', async () => {
     const { answer, turn, propose } = setUp();
     const first = propose();
     await turn();
@@ -201,7 +201,7 @@ describe('proposer', () => {
     expect(await second).toEqual(applied(602));
   });
 
-  test('refusals and unknown ends are told as what they are', async () => {
+  test('refusals and unknown outcomes keep their own codes', async () => {
     const { proposer, sent, answer, turn, propose } = setUp();
     const first = propose();
     await turn();
@@ -222,7 +222,7 @@ describe('proposer', () => {
     expect(sent.map(({ envelope }) => envelope.command.type)).toEqual(['session.open']);
   });
 
-  test('stopping ends everybody: what was sent may have happened, nothing else has', async () => {
+  test('a stop fails all commands, and only those that were sent have an unknown outcome', async () => {
     const { proposer, answer, turn, propose, metrics } = setUp(4);
     const first = propose();
     await turn();
@@ -239,7 +239,7 @@ describe('proposer', () => {
     metrics.stop();
   });
 
-  test('who waits for a session when it stops has sent nothing, and no other is opened', async () => {
+  test('a command that waits for a session at the stop is not sent, and no session is opened', async () => {
     const { proposer, sent, turn, propose } = setUp();
     const waiting = [propose(), propose()];
     await turn();

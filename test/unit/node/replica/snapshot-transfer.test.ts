@@ -124,7 +124,7 @@ describe('receiving', () => {
     expect(events).toEqual([]);
   });
 
-  test('one that would not fit is refused before the first byte, and told', async () => {
+  test('one that would not fit is refused before the first byte, and reported', async () => {
     const { snapshots, failures } = setUp(undefined, { freeBytes: 70 * 2 ** 20 });
     const header = headerOf({ bytes: 2 * 2 ** 20 });
     const arrival = snapshots.receive('b', header, chunksOf(bytes));
@@ -169,7 +169,7 @@ describe('receiving', () => {
   });
 });
 
-describe('beside each other', () => {
+describe('concurrent transfers', () => {
   test('while one arrives another one is refused, and nobody is asked for it', async () => {
     const { snapshots, events } = setUp();
     let finish = (): void => undefined;
@@ -193,7 +193,7 @@ describe('beside each other', () => {
     expect(events).toHaveLength(1);
   });
 
-  test('what is to be installed is pushed out by no other', async () => {
+  test('a snapshot that is being installed is not displaced by newer ones', async () => {
     const { snapshots, events } = setUp();
     const receive = () => snapshots.receive('b', headerOf(), chunksOf(bytes));
     const refs = () => events.map((event) => (event.type === 'snapshot-received' ? event.ref : ''));
@@ -249,7 +249,7 @@ describe('sending', () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  test('for a member that is away nothing is written out, and nothing is told', async () => {
+  test('no snapshot is written, and nothing is reported, for a member that is away', async () => {
     const { snapshots, events, failures, dumped } = setUp();
     for (let requestId = 1; requestId <= 3; requestId++)
       snapshots.send({ to: 'away', requestId, atLeast: 10 });

@@ -281,7 +281,7 @@ describe('storage queues', () => {
     });
   });
 
-  test('after a failed write nothing more is written, and it is told once', async () => {
+  test('after a failed write nothing more is written, and the failure is reported once', async () => {
     const { queues, happened, finish } = setUp();
     queues.persist(job(1, 1));
     queues.persist(job(2, 2));

@@ -49,7 +49,7 @@ test('the ring has a maximum and listeners can leave', () => {
   expect(log.newest().at(-1)?.seq).toBe(2002);
 });
 
-test('who was away for longer than memory reaches hears the rest from the disk', async () => {
+test('a listener that has missed more than memory holds gets the rest from the disk', async () => {
   const log = createUntypedLog(() => 0);
   const store = await openEventStore({ dir });
   await log.attach(store);

@@ -10,7 +10,7 @@ function bench() {
   return { state, isTold: createEventThrottle(() => state.nowMs) };
 }
 
-test('the same refusal is told at once and then ever more rarely; after an hour it is news', () => {
+test('a repeated refusal is logged at once, then ever more rarely, and anew after an hour', () => {
   const { state, isTold } = bench();
   const refusal = { peer: 'p', code: 'certificate-revoked', what: 'hello' };
   const toldAtS: number[] = [];

@@ -25,7 +25,7 @@ function setUp() {
   return { told, failFor, wait, count: () => count };
 }
 
-test('what fails for a day is told at once, then ever more seldom, and always counted', () => {
+test('a lasting failure is logged at once, then ever more rarely, and always counted', () => {
   const { told, failFor, count } = setUp();
   failFor(86_400);
   expect(told.slice(0, 4)).toEqual([0, 10, 50, 210]);
@@ -34,7 +34,7 @@ test('what fails for a day is told at once, then ever more seldom, and always co
   expect(count()).toBe(86_400);
 });
 
-test('a failure that was over for a while is news', () => {
+test('a failure that returns after a while is logged at once', () => {
   const { told, failFor, wait } = setUp();
   failFor(60);
   wait(600);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
 
-test('times are told in seconds, as Prometheus counts', async () => {
+test('times are exported in seconds, as Prometheus expects', async () => {
   const metrics = createMetrics();
   metrics.stage('fsync', 250);
   const page = await metrics.registry.metrics();

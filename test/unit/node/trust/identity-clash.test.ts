@@ -71,7 +71,7 @@ test('a voter stops for good, once, and its folder remembers', async () => {
   expect(told).toBe(true);
 });
 
-test('who has no vote goes on, and its alarm ends when the other machine is gone', () => {
+test('a node without a vote keeps running, and its alarm ends when the copy is gone', () => {
   const { watch, events, pass } = setUp(false);
   watch.onStopVoting(() => {
     throw new Error('it has no vote');
@@ -112,7 +112,7 @@ test('a clash of others is an event and an alarm while it lasts; the memory is b
   expect(watch.clashes('p199')).toBe(true);
 });
 
-test('what a peer said of its key holds for a while, whatever is said with that key next', () => {
+test("a peer's report of its own clash holds for 30 s, and is no proof", () => {
   const { watch, events, pass } = setUp(true);
   watch.noteReport('p', 1000);
   pass(29_999);

@@ -36,7 +36,7 @@ const switched = [record(b, 'sending', 6), record(a, 'accepted', 5)];
 const retired = [record(b, 'sending', 7)];
 const copy = (): string => readFileSync(join(dir, 'network.key'), 'utf8');
 
-test('each step is on disk and in force before it is told, and survives a restart', async () => {
+test('each step is on disk and in force before it is reported, and survives a restart', async () => {
   const place = { dir, file: null };
   const ring = await openKeyRing(place);
   expect(ring.keys()).toEqual({ sending: a, accepted: [a] });

@@ -77,7 +77,7 @@ test('a forged link, a loop, a second successor, another cluster, no proof: noth
   expect(fork.ignored).toBe(1);
 });
 
-test('the newest retires former ones; a retired one has no successor and ends nobody', async () => {
+test('only the newest key retires others, and a retired key gets no successor', async () => {
   const followed = await follow(
     ['succession', link(a, b)],
     ['retirement', ends(a, b)],

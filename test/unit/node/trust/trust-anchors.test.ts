@@ -50,7 +50,7 @@ test('the log decides, and the folder is to hold what counts', async () => {
   expect(keys.chain()).toEqual(chain);
 });
 
-test('a log that is read from its beginning takes nothing from a folder that knows more', async () => {
+test('replaying the log from its start does not undo the newer keys in the folder', async () => {
   const keys = await openTrustAnchors(folder(b.x, c.x));
   for (const n of [0, 1, 2]) {
     await keys.follow(log.slice(0, n));
@@ -77,7 +77,7 @@ test('what a peer proves counts until the log brings it, and signs nothing here'
   expect([keys.accepted(), keys.signer(), changes]).toEqual([[b.x, c.x], c.x, 2]);
 });
 
-test('the log that brings what was proved before changes who signs, and that is told', async () => {
+test('the signer changes, with an event, when the log confirms what a peer had proved', async () => {
   const keys = await openTrustAnchors(folder(a.x));
   await keys.offer(chain.slice(0, 1));
   let changes = 0;
@@ -88,7 +88,7 @@ test('the log that brings what was proved before changes who signs, and that is 
   expect([keys.accepted(), keys.signer(), changes]).toEqual([[a.x, b.x], b.x, 1]);
 });
 
-test('the next start knows what a peer proved, and whose keys ended: certificates may be of them', async () => {
+test('keys that a peer has proved, and retired keys, are remembered at the next start', async () => {
   const keys = await openTrustAnchors(folder(a.x));
   await keys.offer(chain.slice(0, 1));
   const proved = await openTrustAnchors(keys.credentials());

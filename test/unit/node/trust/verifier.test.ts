@@ -19,7 +19,7 @@ test('nobody is believed before a certificate was shown', async () => {
   expect(trust.judge('self')).toMatchObject({ certificate: { name: 'self' } });
 });
 
-test('another key, another authority, another kind of statement, no statement', async () => {
+test('a wrong key, authority or kind of statement is refused, and so is none', async () => {
   const trust = await trustOf('self');
   const grant = { v: 1, iss: clusterId, sub: 'p' };
   const wrong = [
@@ -34,7 +34,7 @@ test('another key, another authority, another kind of statement, no statement', 
   expect(trust.judge('p')).toMatchObject({ certificate: null });
 });
 
-test('time goes on after a certificate was shown', async () => {
+test('a certificate expires after it was shown, and can then still be renewed', async () => {
   let wallMs = issuedMs;
   const trust = await trustOf('self', { wallMs: () => wallMs });
   await trust.learn('p', await certify('p'));
@@ -133,7 +133,7 @@ test('a revocation without a signature counts in old logs alone, one by a strang
   expect(await verdicts(6)).toEqual({ codes: [out, out, out, 'ok'], ignored: 2 });
 });
 
-test('an authority that was retired proves who somebody is and gives no right', async () => {
+test("a retired authority's certificate proves an identity, but gives no rights", async () => {
   const trust = await trustOf('self');
   const next = await generateAuthority();
   const old = await certify('p', { role: 'master' });

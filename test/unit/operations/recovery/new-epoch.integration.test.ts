@@ -105,7 +105,7 @@ test('a forced epoch applies the whole log and goes on from its end, with one vo
   expect(nodeFile()).toMatchObject({ epochNumber: 5, pastEpochs: [epoch, nextEpoch] });
 });
 
-test('whoever goes into another epoch may vote there, whatever copies did in the old one', async () => {
+test('a node may vote in a new epoch, even after an identity clash in the old one', async () => {
   const mark = JSON.stringify({ version: 1, at: 'then', address: null });
   const marked = () => readClashMark(dir) !== null;
   await writeDurably(join(dir, clashFile), mark);
@@ -212,7 +212,7 @@ test('a log of a later program is not recovered by an older one', async () => {
   expect(nodeFile().epoch).toBe(epoch);
 });
 
-test('who may not lead is refused, and its catalog is as it was', async () => {
+test('a node that may not lead is refused, and its catalog is unchanged', async () => {
   await configured(configurationOf('peer-d'));
   const forced = forceNewEpoch(dir, { epoch: nextEpoch, identity: peerId, wallMs });
   await expect(forced).rejects.toMatchObject({ code: 'forbidden' });
@@ -238,7 +238,7 @@ test('rejoin empties the log and never goes back', async () => {
   await expect(again).rejects.toMatchObject({ code: 'conflict' });
 });
 
-test('a node gives up its key where nothing is wrong only if it is told so twice', async () => {
+test('an undamaged node gives up its key only with both --as-new-node and force', async () => {
   const { archive, next, ...done } = await repair({
     data: dir,
     from: null,
@@ -255,7 +255,7 @@ test('a node gives up its key where nothing is wrong only if it is told so twice
   expect(next).toContain(`bellwether join TOKEN --name master-1 --data ${dir}`);
 });
 
-test('who may be the last master is told how its key makes another one', async () => {
+test('a node that may be the last master gets advice on making another with its key', async () => {
   writeFileSync(join(dir, 'authority.key'), 'secret');
   const done = await repair({ data: dir, from: null, asNewNode: true, force: true, wallMs });
   const key = join(done.archive ?? '', 'authority.key');
@@ -347,7 +347,7 @@ test('a node that comes back as a new one takes the network key of its token', a
   expect(existsSync(join(archive ?? '', 'network-keys.json'))).toBe(true);
 });
 
-test('a folder that is not there is told and not made', async () => {
+test('a missing folder is reported, and not created', async () => {
   const data = join(dir, 'mistyped');
   await expect(repair({ data, from: null, asNewNode: false, wallMs })).rejects.toThrow(
     `${data} does not exist`,

@@ -55,7 +55,7 @@ test('a majority that answers can decide: nothing is recovered', async () => {
   await expect(recovery.forceNewEpoch(2)).rejects.toThrow('a, b answer, a majority of the voters');
 });
 
-test('a voter that answers and can not vote is none of a majority', async () => {
+test("a voter that answers but can't vote does not count for a majority", async () => {
   const recovery = recoveryOf({ b: 'store-not-writable' });
   const { quorum, lostMembers, voters } = await recovery.plan();
   expect([quorum, lostMembers]).toEqual([false, ['c']]);
@@ -70,7 +70,7 @@ test('a node that can not vote itself begins no epoch', async () => {
   await expect(forced).rejects.toThrow("a can't vote itself (its disk refuses writes): recover");
 });
 
-test('where all keys ran on copies of the machines, a new epoch is the way out', async () => {
+test('a new epoch is allowed if identity clashes have stopped the voters', async () => {
   const recovery = recoveryOf({ a: 'identity-clash', b: 'identity-clash' });
   const { quorum, warnings } = await recovery.plan();
   expect([quorum, warnings.at(-1)]).toEqual([false, expect.stringContaining('off all copies')]);

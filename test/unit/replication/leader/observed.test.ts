@@ -81,7 +81,7 @@ describe('a copy that fails', () => {
     return copy('x');
   }
 
-  test('has failed since its first try, whatever the tries between', () => {
+  test('counts as failing since its first try, whatever the tries between', () => {
     const copy = hear(['failed', 5], ['fetching', 0], ['failed', 5]);
     expect(copy).toMatchObject({ status: { state: 'failed' }, sinceMs: 0 });
   });
@@ -92,13 +92,13 @@ describe('a copy that fails', () => {
     expect(hear(['unavailable', 5], ['unavailable', 6])?.sinceMs).toBe(300 * second);
   });
 
-  test('has not while it gets on', () => {
+  test('does not count as failing while it makes progress', () => {
     const slow = hear(['failed', 5], ['fetching', 7], ['failed', 7], ['queued', 7], ['failed', 6]);
     expect(slow?.sinceMs).toBe(600 * second);
     expect(hear(['failed', 5], ['failed', 6])?.sinceMs).toBe(300 * second);
   });
 
-  test('is forgiven once it was whole, or was to be had nowhere', () => {
+  test('starts its failure time anew once it was whole, or had no source', () => {
     for (const state of ['pinned', 'unavailable'] as const)
       expect(hear(['failed', 5], [state, 5], ['failed', 5])?.sinceMs).toBe(600 * second);
   });

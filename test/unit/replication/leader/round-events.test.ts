@@ -5,7 +5,7 @@ import type { Action, ExclusionCode } from '../../../../src/replication/plan/act
 const nothing = { shortfalls: [], actions: [], deferred: [] };
 const all = { isAll: true, has: () => true };
 
-test('a shortfall is told once while nodes join, and again when it gets worse', () => {
+test('a shortfall is reported once while nodes join, and again when it gets worse', () => {
   const event = vi.fn();
   const report = createShortfallEvents({ event, nowMs: () => 0 });
   function eventsAfter(wanted: number, found: number, ...codes: ExclusionCode[]): number {

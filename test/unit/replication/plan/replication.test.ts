@@ -251,7 +251,7 @@ describe('repair', () => {
       ]);
     });
 
-    test('does not come where nobody has proved to have it: others would not find it either', () => {
+    test('does not happen while no node has a proved copy, since others would fail too', () => {
       const unproved = copy('node-1', { doubtedForMs: 5 });
       for (const other of [unproved, { ...without('unavailable'), peer: 'node-1' }])
         expect(changes(planOf({ pins, copiesOf: () => [without('unavailable'), other] }))).toEqual(
@@ -259,7 +259,7 @@ describe('repair', () => {
         );
     });
 
-    test('waits for as long again after whoever has it was away', () => {
+    test('waits a further grace time after the node that has the content was away', () => {
       const planWith = (source: Partial<NodeView>) =>
         changes(
           planOf({
@@ -354,7 +354,7 @@ describe('trim', () => {
     expect(action).toMatchObject({ type: 'trim', reliesOn: ['node-0', 'node-1'] });
   });
 
-  test('the gone go first, then the unproved', () => {
+  test('copies on lost nodes are trimmed first, then the unproved ones', () => {
     const dead = [gone('node-0', grace), ...nodes(5).slice(1)];
     expect(changes(planOf({ pins: [four], nodes: dead }))).toMatchObject([
       { type: 'trim', remove: ['node-0'] },
@@ -376,7 +376,7 @@ describe('trim', () => {
   });
 });
 
-describe('the rest', () => {
+describe('expiries, pages and totals', () => {
   test('an expired pin is removed by its version', () => {
     const pins = [pin('c1', ['node-0'], { expiresAtMs: 100 })];
     expect(changes(planOf({ pins, wallMs: 99 }))).not.toMatchObject([{ type: 'expire' }]);
@@ -389,7 +389,7 @@ describe('the rest', () => {
     });
   });
 
-  test('nodes that lack an allocated copy are hurried, bounded by chance', () => {
+  test('nodes that lack an allocated copy are hurried, in a bounded random sample', () => {
     const pins = Array.from({ length: 100 }, (_, i) =>
       pin(`c${i}`, ['node-0', 'node-1', 'node-2']),
     );
@@ -443,7 +443,7 @@ describe('copies outside the allocation', () => {
     ...allocated.map((one) => copy(one)),
   ];
 
-  test('whoever added the content is allocated first: nothing has to be copied to it', () => {
+  test('the node that added the content is allocated first, since it needs no copying', () => {
     for (let i = 0; i < 20; i++) {
       const full = [...nodes(4), node('adder', { bytesFree: 0, zone: 'far' })];
       const plan = planOf({

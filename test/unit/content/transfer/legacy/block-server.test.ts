@@ -60,7 +60,7 @@ test('of 200 blocks that nobody takes few are read, however they were asked for'
   expect((await Promise.all(sent)).flat()).toEqual([]);
 });
 
-test('who wants ever more and takes nothing is refused', async () => {
+test('a peer that keeps asking and reads nothing is refused', async () => {
   const { server } = open();
   const names = await namesOf(200);
   const refused: unknown[] = [];

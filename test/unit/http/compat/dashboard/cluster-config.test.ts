@@ -51,13 +51,13 @@ async function call(method: 'GET' | 'PUT' | 'POST', path: string, payload?: obje
   return { status: response.statusCode, body: response.json(), text: response.body };
 }
 
-test('nothing there is told as that', async () => {
+test('a missing configuration is reported as missing', async () => {
   const { status, body } = await call('GET', '/service');
   expect([status, body.success, body.data.config_exists]).toEqual([200, false, false]);
   expect((await call('PUT', '/service', { cluster: {} })).status).toBe(404);
 });
 
-test('what is there comes without its secrets', async () => {
+test('an existing configuration is returned without its secrets', async () => {
   writeFileSync(file(), JSON.stringify(service));
   writeFileSync(join(folder, 'identity.json'), JSON.stringify({ id: '12D3', private_key: 'CAES' }));
   const { body, text } = await call('GET', '/service');

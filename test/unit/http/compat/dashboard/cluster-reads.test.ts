@@ -64,7 +64,7 @@ test('a read ends while the daemon holds its answer back, and the question is as
   expect(told).toMatchObject({ peers: [{ id: 'a' }], last_check: expect.any(String) });
 });
 
-test('what was told last stays, with its time and what is wrong now', async () => {
+test('the last answer is kept, with its time and the current error', async () => {
   const reads = createClusterReads(deps);
   answer = '{"id":"a"}\n';
   const first = await readUntil(
@@ -84,7 +84,7 @@ test('what was told last stays, with its time and what is wrong now', async () =
   });
 });
 
-test('a daemon that is stopped is asked nothing, and what it told is history', async () => {
+test('a stopped daemon is not asked, and its last answers count as old', async () => {
   const reads = createClusterReads(deps);
   answer = '{"id":"a"}\n';
   await readUntil(

@@ -148,7 +148,7 @@ describe('the daemon status call', () => {
   const url = '/api/v0/ipfs/daemon/status';
   const type = 'ipfs_cluster_service';
 
-  test('a running one, to the letter of the contract', async () => {
+  test('a running daemon gets exactly the fields of the contract', async () => {
     daemons.one(type).set(runningView(type));
     const { body } = await call('POST', url, { daemon_type: type, correlation_id: 'c-1' });
     expect(body).toMatchObject({
@@ -214,7 +214,7 @@ describe('the daemon status call', () => {
     });
   });
 
-  test('an inner failure is told under the daemon and above', async () => {
+  test('an inner failure is reported under the daemon and at the top level', async () => {
     daemons.one(type).lookError = new Error('/proc is gone');
     const { status, body } = await call('POST', url, { daemon_type: type });
     expect(status).toBe(200);
@@ -228,7 +228,7 @@ describe('the daemon status call', () => {
     });
   });
 
-  test('only a given timeout takes a new look', async () => {
+  test('only a request with a timeout probes the daemon again', async () => {
     daemons.one('ipfs').set(runningView('ipfs'));
     await call('POST', url, { daemon_type: 'ipfs' });
     expect(daemons.one('ipfs').checks).toBe(0);
@@ -240,7 +240,7 @@ describe('the daemon status call', () => {
   });
 });
 
-describe('what a person sees', () => {
+describe('the views of the dashboard', () => {
   test('backends that are not set up count nowhere and raise no alert', async () => {
     const { data } = await answer(CompatOverview, 'GET', `${dashboard}/status`);
     expect(data).toMatchObject({
@@ -362,7 +362,7 @@ describe('what a person sees', () => {
     expect((await answer(CompatBackendStatus, 'GET', url)).data.last_check).toBe(lastCheckAt);
   });
 
-  test('a cool-down and a healing are told in seconds and by time', async () => {
+  test('a cool-down is reported in seconds, and a heal with its time', async () => {
     const lastHealAt = '2026-01-02T00:00:00.000Z';
     daemons.one('ipfs').set({ ...missingBinary, lastHealAt });
     const { data } = await answer(CompatBackendStatus, 'GET', `${dashboard}/backends/ipfs/status`);
@@ -401,7 +401,7 @@ describe('what a person sees', () => {
     expect(data.logs).toMatchObject([{ message: 'mesh-healed' }]);
   });
 
-  test('a forced check takes a new look at what is set up, and at nothing else', async () => {
+  test('a forced check probes the configured daemons, and no others', async () => {
     daemons.one('ipfs').set(runningView('ipfs'));
     await answer(CompatHealthCheck, 'POST', `${dashboard}/health/check`, {
       force_check: true,
@@ -455,7 +455,7 @@ describe('actions', () => {
     expect([status, body.detail]).toEqual([409, expect.stringContaining('external')]);
   });
 
-  test('what changes something needs the token, what looks does not', async () => {
+  test("changes need the token, and reads don't", async () => {
     const refused = async (method: 'POST' | 'PUT', path: string, payload: unknown) =>
       (await call(method, `${dashboard}${path}`, payload)).status;
     expect(await refused('POST', '/daemon/action', { daemon_name: 'ipfs', action: 'stop' })).toBe(
@@ -522,7 +522,7 @@ describe('wrong input names its field and what it takes', () => {
     expect(response.json().detail[0].msg).toMatch(text);
   });
 
-  test('what is not there', async () => {
+  test('an unknown path is 404', async () => {
     const { status, body } = await call('GET', `${dashboard}/nothing`);
     expect([status, typeof body.detail]).toEqual([404, 'string']);
     expect((await call('GET', `${dashboard}/vfs/journal`)).status).toBe(404);

@@ -97,7 +97,7 @@ test('a master that lost the answer gets it again', async () => {
   expect((await again()).authority).toEqual(pair);
 });
 
-test('who shows its used token again and again does not fill the log', async () => {
+test('repeating a used token does not fill the log', async () => {
   const { again, proposed } = await setUp();
   for (let i = 0; i < 10; i++) await again();
   await expect(again()).rejects.toMatchObject({ code: 'overloaded' });
@@ -131,7 +131,7 @@ test('a former master gets no secret of the authority by its old token', async (
   expect((await again()).authority).toBeNull();
 });
 
-test('who is no master names those that are: their ports have the same address everywhere', async () => {
+test('a node that is no master names the connected masters, and says if there is none', async () => {
   const statusUrl = 'http://127.0.0.1:9099';
   const members = ['m1', 'm2'].map((name) => ({ name, peerId: name, role: 'master' }));
   let linked = ['m1', 'm2'];

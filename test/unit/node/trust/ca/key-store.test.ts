@@ -68,7 +68,7 @@ async function setUp(role: Role, secret: AuthorityPair | null) {
   return { trust, answers, open };
 }
 
-test('a master asks until one gives what signs; a key of somebody else is not taken', async () => {
+test('a master asks until it gets the signing key, and refuses a foreign key', async () => {
   const { answers, open } = await setUp('master', null);
   const keyStore = await open();
   await expect(keyStore.settle()).rejects.toMatchObject({ code: 'unavailable' });
@@ -104,7 +104,7 @@ test('a successor waits for the log, over a restart too, and then signs alone', 
   expect((await open()).secret()).toEqual(next);
 });
 
-test('a successor of the successor is kept: whoever made it may be gone when it counts', async () => {
+test('the key after the next one is kept too, because its maker may be gone by then', async () => {
   const { trust, open } = await setUp('master', pair);
   const keyStore = await open();
   for (const waiting of [stranger, next, third]) await keyStore.hold(waiting);
@@ -134,7 +134,7 @@ test('without the newest secret a master signs nothing, and a newer one than the
   expect([kept.secret(), (await readCredentials(dir))?.secret]).toEqual([null, next]);
 });
 
-test('whoever is no master has none, of a successor neither, once a master shows the same', async () => {
+test('a former master deletes its CA keys once a master shows that it has them', async () => {
   const { answers, open } = await setUp('worker', pair);
   await (await open()).hold(next);
   const keyStore = await open();

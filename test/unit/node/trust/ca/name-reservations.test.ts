@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Directory } from '../../../../../src/node/replica/peer-directory.ts';
 import { createNameReservations } from '../../../../../src/node/trust/ca/name-reservations.ts';
 
-test('of two machines with one host name that join at once the second is told before its token is used', () => {
+test('the second of two machines with one name is refused before its token is used', () => {
   let monoMs = 0;
   const departed: { peerId: string }[] = [];
   const names = createNameReservations({

@@ -125,7 +125,7 @@ test('the answer brings the chain that makes it understood', async () => {
   expect(trust.own().by).toBe(next.x);
 });
 
-test('whose authority was retired asks before anything else', async () => {
+test('a node whose authority was retired asks for a certificate first', async () => {
   const trust = await trustOf('self');
   const gone = await signRetirement(clusterId, next, [pair.x], issuedMs);
   await trust.follow(
@@ -194,7 +194,7 @@ test('as long as only masters of the former authority answer, it asks again, eve
   expect(await pausesOf(renewal, 9)).toEqual([5, 10, 20, 40, 80, 160, 320, 600, 600]);
 });
 
-test('certified in another role by an authority that is retired by now: it asks', async () => {
+test('a node whose new role was certified by a retired authority asks for a certificate', async () => {
   const trust = await trustOf('self');
   const gone = await signRetirement(clusterId, next, [pair.x], issuedMs);
   await trust.follow(

@@ -96,7 +96,7 @@ test('the key is revoked, too, where the next leader completed the change of mem
   expect(done).toEqual(['certificate.revoke p1']);
 });
 
-test('a key that still counts is told, however far it came', async () => {
+test('a revocation that fails midway says that the key is still accepted', async () => {
   const { revoke, state } = setUp();
   state.failures.revoke = new AgentError('no-quorum', 'too few answer');
   await expect(revoke('w1', '')).rejects.toThrow(

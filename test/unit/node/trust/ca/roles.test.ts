@@ -137,7 +137,7 @@ test('two masters that certify at once take different generations', async () => 
   await expect(set('l', 'leecher')).rejects.toMatchObject({ code: 'overloaded' });
 });
 
-test('who is unknown or would be missed is refused before anything changes', async () => {
+test('an unknown or indispensable member is refused before anything changes', async () => {
   const { state, set } = await setUp({ m: 'master', w: 'worker' });
   await expect(set('x', 'worker')).rejects.toMatchObject({ code: 'not-found' });
   await expect(set('m', 'worker')).rejects.toMatchObject({ code: 'conflict' });

@@ -75,7 +75,7 @@ async function setUp(
   return { rotation, made, log };
 }
 
-test('its key counts though the next one follows already', async () => {
+test('a rotation succeeds although another one has already followed it', async () => {
   const { rotation, made } = await setUp(async (next) => ({
     after: await succession(next, other),
   }));
@@ -86,7 +86,7 @@ test('its key counts though the next one follows already', async () => {
   expect(states).toEqual(['accepted', 'accepted', 'signing']);
 });
 
-test('another one followed the same key before: this one came to nothing, and that is said', async () => {
+test('a rotation fails, and says so, if another one has followed the same key first', async () => {
   const { rotation } = await setUp(async () => ({ before: await succession(pair, other) }));
   const late = { code: 'conflict', message: expect.stringContaining(kidOf(other.x)) };
   await expect(rotation.rotateAuthority()).rejects.toMatchObject(late);

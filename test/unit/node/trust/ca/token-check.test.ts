@@ -52,7 +52,7 @@ test('a token that another master made a moment ago is found', async () => {
   expect(await come('w1', 'fresh')).toBe('passed');
 });
 
-test('who guesses on with ever new keys is held back by its address, and is shown', async () => {
+test('an address that keeps guessing with new keys is rate-limited, and reported', async () => {
   const { come, known, refusals, asked, pass } = setUp();
   for (let i = 0; i < 50; i++) expect(await come(`bad${i}`, `guess${i}`)).toBe('token-wrong');
   expect(asked.others).toBe(5);
