@@ -93,7 +93,7 @@ export async function heal(history: History, index: BlockIndex): Promise<Healed>
     } catch (thrown) {
       if (!(thrown instanceof AgentError)) throw thrown;
       problems.push(`${fault}; it could not be written again: ${thrown.message}`);
-      // The new snapshot takes the place of one that has no catalog left.
+      // A snapshot that has lost its catalog is not unhealed, because the new one replaces it.
       if (!isLoss(thrown)) unhealed.push(fault);
     }
   }

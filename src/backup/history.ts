@@ -33,7 +33,7 @@ const readsAtOnce = 8;
 export interface History extends FileDeps {
   /** Newest first, and then the abandoned ones. Their manifests list no packs. */
   readonly snapshots: readonly PlacedSnapshot[];
-  /** Those that are archived, or have lost both the manifest and the catalog. */
+  /** The snapshots that are archived, or have lost both the manifest and the catalog. */
   readonly unread: readonly SnapshotRef[];
   /** The packs that an index or a manifest refers to. */
   packsOf(generation: Generation): PackId[];

@@ -62,7 +62,7 @@ export interface Generation {
   readonly indexed: PackId[];
   /** The snapshots that have a manifest or a list, sorted by their ids. */
   readonly snapshots: SnapshotId[];
-  /** Those that an interrupted `prune` has deleted in part. They are not among `snapshots`. */
+  /** The snapshots that an interrupted `prune` has partly deleted. They are not in `snapshots`. */
   readonly halfPruned: SnapshotId[];
 }
 

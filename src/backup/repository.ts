@@ -36,7 +36,7 @@ export interface Repository {
   readonly generations: readonly Generation[];
 }
 
-/** The same under every path or address of the target. */
+/** Identifies the target, whatever path or address it is opened under. */
 export const idOfTarget = ({ recipient }: Repository): string =>
   hash('sha256', recipient).slice(0, 32);
 
@@ -82,7 +82,7 @@ async function repositoryOf(
   return { target, generations, clusterId, identity, recipient, sealedKey };
 }
 
-/** What a desktop or a NAS puts into any folder. */
+/** The files that a desktop or a NAS puts into any folder. */
 const isSystemFile = (path: string): boolean =>
   /(^|\/)(\.DS_Store|\._[^/]*|Thumbs\.db|desktop\.ini|@eaDir\/.*)$/.test(path);
 
@@ -127,7 +127,7 @@ export async function trimPassphraseIfNeeded(
 ): Promise<Uint8Array> {
   const trimmed = Buffer.from(Buffer.from(given).toString().trim());
   if (!isUtf8(given) || trimmed.equals(given)) return given;
-  // Whoever opens the target next gets any other error again.
+  // Any other error is left to the next caller that opens the target.
   return findRepository(target, given).then(
     () => given,
     (thrown: unknown) => (asAgentError(thrown).code === 'forbidden' ? trimmed : given),

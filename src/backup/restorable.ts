@@ -22,7 +22,7 @@ import { nullIfLost } from './repository.ts';
 import type { Listed, Snapshot } from './snapshots.ts';
 import type { MadeBlocks, StoredDags } from './stored-dags.ts';
 
-/** What a name or a pin was at some time. */
+/** The state of a name or a pin at some time. */
 export interface State {
   readonly cid: CID;
   readonly snapshot: Snapshot;
@@ -60,7 +60,7 @@ export interface Restorable {
 
 type Dags = Pick<StoredDags, 'statesOf' | 'load'>;
 
-/** What a state has at some path. */
+/** The file or folder that a state has at some path. */
 interface Version extends Linked {
   readonly state: State;
 }
@@ -177,7 +177,7 @@ async function repairLinks(
   return repaired;
 }
 
-/** What a state has at a path. */
+/** Finds the file or folder that a state has at a path. */
 export async function lookUp(
   dags: Dags,
   { cid }: Pick<State, 'cid'>,

@@ -25,7 +25,7 @@ import type { PackWriter, SubtreeLocation } from './pack-writer.ts';
 import { withRetries } from './retry.ts';
 
 const batchLimits = { blocks: 2000, bytes: 128 * 1024 * 1024 };
-/** What a DAG of unknown size counts for in a batch. */
+/** The size that a batch assumes for a DAG of unknown size. */
 const unknownBytes = 1024 * 1024;
 /** Beyond this, a node that waits for its children is read again when they are done. */
 const waitingBytesMax = 32 * 1024 * 1024;
@@ -64,7 +64,7 @@ interface Node {
   /** The first pin that led to it. */
   readonly pin: Pin;
   readonly claimedBytes: number | null;
-  /** null stands for a pin whose root it is. */
+  /** null stands for a pin that has this node as its root. */
   readonly parents: (Node | null)[];
   /** Where its children are, once for each pack and kind; null until its links are known. */
   below: Map<string, SubtreeLocation> | null;

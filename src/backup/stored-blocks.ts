@@ -17,7 +17,7 @@ import type { Workspace } from './workspace.ts';
 type Read = [BlockLocation, Uint8Array | null];
 
 export interface StoredBlocks {
-  /** Those of the newest generation first, and within one those in intact packs. */
+  /** The newest generation comes first. Within a generation, intact packs come first. */
   locationsOf(key: WalkKey): BlockLocation[];
   isIntact(pack: PackId): boolean;
   generationOf(pack: PackId): Generation;

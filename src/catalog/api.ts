@@ -26,9 +26,9 @@ export interface Catalog {
    * The last entry applied through this object that was not only shared-index writes; 0 if none.
    */
   changedIndex(): LogIndex;
-  /** The same for entries that concern more than pins, the shared index and elections. */
+  /** Like `changedIndex`, for entries that concern more than pins, the index and elections. */
   controlIndex(): LogIndex;
-  /** The same for entries other than those of edits. */
+  /** Like `changedIndex`, for entries other than those of edits. */
   nonEditIndex(): LogIndex;
   /** The searchable rows that have changed since the last call. */
   changedRows(): RowName[];

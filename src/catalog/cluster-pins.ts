@@ -18,7 +18,7 @@ import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
 export const sharedFields = ['name', 'copies', 'labels', 'expiry'] as const;
 export type Digests = Readonly<Record<(typeof sharedFields)[number], string>>;
 
-/** One entry of their pinset. Both versions of a CID may have one. */
+/** One entry of ipfs-cluster's pinset. Both versions of a CID may have an entry. */
 interface Entry {
   /** As they spell it. */
   readonly cid: string;
@@ -42,7 +42,7 @@ export interface ClusterPinRow {
   readonly requestId?: string;
   /** The version of our pin for which their entry was written. @default the row's own version */
   readonly pinVersion?: LogIndex;
-  /** They no longer list the pin, and the operator decides whether it goes. */
+  /** ipfs-cluster no longer lists the pin, and the operator decides whether to remove it. */
   readonly held?: HeldReason;
 }
 

@@ -147,7 +147,7 @@ export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
 export const holdForStrandedState = (holds: Holds, put: PinPut): SimpleCommand[] =>
   holdFirmly(holds, put, { requests: holds.count + 1 });
 
-/** A temporary pin is nobody's, so the name takes it over with the fields of `put`. */
+/** A temporary pin has no owner, so the name takes it over with the fields of `put`. */
 export function holdTemporary(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
   return [
     { ...put, expectedVersion: holds.pin?.version ?? 0 },
@@ -165,7 +165,7 @@ export interface Release {
   readonly ofPins?: number | undefined;
 }
 
-/** Ends one hold. With the last one, a pin that only the holds wanted goes. */
+/** Ends one hold. After the last hold, a pin that only holds wanted is removed. */
 export function release(holds: Holds, how: Release): SimpleCommand[] {
   const { name, isShare, keepPin, ofPins } = how;
   if (name === undefined ? holds.count === 0 : !holds.names.includes(name)) return [];

@@ -41,7 +41,7 @@ export interface NameVersion {
   readonly replacedAtMs?: Ms;
   /** Set if a rollback has brought back content that edits made. */
   readonly restoresEdits?: true;
-  /** Set if a move has brought back a node's last state: the index of that (name-lineage.ts). */
+  /** Set if a move has restored a node's last state: that state's index (name-lineage.ts). */
   readonly restoresIndex?: LogIndex;
   /** Set on the newest state of a run until the leader has it indexed. */
   readonly awaitsIndexing?: true;
@@ -96,7 +96,7 @@ export interface BucketPolicy {
   /** The client's JSON. */
   readonly document: string;
   readonly actions: readonly PublicAction[];
-  /** What it has changed, and its deletion undoes. A user who gives that setting takes it over. */
+  /** Changes that deleting the policy undoes, unless a user has set them since. */
   readonly madePublic: boolean;
   readonly hidListing: boolean;
 }
@@ -374,7 +374,7 @@ const hasSurplus = (value: NameValue | null): boolean =>
 const aliasesOf = (value: NameValue | null): string[] =>
   [value?.settings.domain, value?.settings.ipns?.id].flatMap((alias) => alias ?? []);
 
-/** The commands that replace `old` with `value`. null stands for no name. */
+/** The commands that replace `old` with `value`. null means that the name does not exist. */
 export function writeName(
   name: string,
   old: NameRecord | null,

@@ -58,7 +58,7 @@ export const publicByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid
   isPublicRoot(db, cid, ({ listing }) => listing),
 );
 
-/** The same, without the names that only a bucket policy has made public. */
+/** Leaves out the names that only a bucket policy has made public. */
 export const publicSiteByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
   isPublicRoot(db, cid, (settings) => settings.listing && isSite(settings)),
 );

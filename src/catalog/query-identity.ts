@@ -112,7 +112,7 @@ export interface NetworkKeyRecord {
   readonly atIndex: number;
   /** Since when it is in this state. */
   readonly sinceMs: number;
-  /** Who requested that state; empty for the first key. */
+  /** The user who requested the key's state; empty for the first key. */
   readonly owner: string;
 }
 

@@ -102,7 +102,7 @@ export const indexList = defineQuery(listArgs, (db, args) => {
   return { entries: items, next };
 });
 
-/** The same without the values. */
+/** Lists the keys of the index, without their values. */
 export const indexKeys = defineQuery(listArgs, (db, args) => {
   const { sql, ...page } = pageQuery('key', args);
   const item = (row: Record<string, unknown>): string => String(row.key);

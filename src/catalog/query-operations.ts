@@ -16,7 +16,7 @@ export interface Pause {
   readonly owner: string;
   readonly reason: string;
   readonly sinceMs: number;
-  /** null: until somebody resumes. */
+  /** null: the pause lasts until an operator resumes. */
   readonly expiresAtMs: number | null;
 }
 

@@ -28,7 +28,7 @@ export interface StrandedPin {
   readonly successors: readonly NameHead[];
 }
 
-/** A name that release 0.6 has made again does not tell its states from those before. */
+/** A name that release 0.6 has recreated can't tell its own states from its predecessor's. */
 function originIn(db: DatabaseSync, record: NameRecord, state: StrandedState): Origin {
   const origin = originOf(lineageOf(record, fenceOf(db).leases), state.lostVersion);
   return origin === 'own' && !state.isOwn ? 'unknown' : origin;
@@ -51,7 +51,7 @@ function pinOf(db: DatabaseSync, state: StrandedState): StrandedPin {
   return { state, holds, origin, isRestored, runEnd, successors };
 }
 
-/** Those of one name, or of all. The newest come first. */
+/** The stranded states of one name, or of all names. The newest come first. */
 export const namesStranded = defineQuery(
   z.object({ name: z.string().optional() }),
   (db, { name }): StrandedPin[] => strandedStatesOf(db, name).map((state) => pinOf(db, state)),

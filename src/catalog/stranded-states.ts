@@ -114,7 +114,7 @@ export function runEndOf(state: Stored, versions: readonly NameVersion[]): NameV
   return state.isCutOff || end === undefined || end.version < state.lostVersion ? null : end;
 }
 
-/** The versions that have brought back this state, or a later one of its run. */
+/** The versions that have restored this state, or a later state of the same run. */
 export const restorationsOf = (
   state: StrandedState,
   versions: readonly NameVersion[],

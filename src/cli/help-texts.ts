@@ -159,7 +159,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** For those who look for a file's versions under another command. */
+/** Advice for users who look for a file's versions under another command. */
 export const versionsAdvice =
   "'bellwether name history @NAME/path' lists the versions of a file, " +
   "'bellwether cp @NAME:VERSION/path @NAME/path' puts one back, and " +

@@ -27,7 +27,7 @@ export const withLimitOptions = (command: Command): Command =>
 const limitOf = (value: number | undefined): number | null | undefined =>
   value === Number.POSITIVE_INFINITY ? null : value && Math.ceil(value);
 
-/** What is left out stays as it is. */
+/** A limit that is left out stays unchanged. */
 export function nameLimitsOf({ options }: Context) {
   const { quota, keepFor } = options as { quota?: number; keepFor?: number };
   return { quotaBytes: limitOf(quota), keepForMs: limitOf(keepFor) };

@@ -83,7 +83,7 @@ export function guardTree(
     // A link publishes its text, and nothing of its target.
     secret: type === 'file' && !symlink ? secretAt(path) : null,
   }));
-  // The folders that were typed count, and the one that the top entry is or lies in.
+  // Check the folders of the typed path too, and the folder that is or holds the top entry.
   const folder = tree.isFolder ? normalize(top) : dirname(normalize(top));
   for (const path of [...folder.split('/'), basename(resolve(folder))])
     entries.push({ path, type: 'directory' });

@@ -16,7 +16,7 @@ export function attributesInHeaders(headers: Readonly<Record<string, unknown>>):
   };
 }
 
-/** What has a stored mode may be secret, so only its owner can read it while it is written. */
+/** A file with a stored mode may be secret, so only its owner can read the draft. */
 export const draftMode = (attributes: Attributes | undefined, usual: number): number =>
   attributes?.mode === undefined ? usual : usual & 0o700;
 

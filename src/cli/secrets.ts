@@ -96,7 +96,7 @@ function suspectOf({ path, type, secret }: Examined): Suspect | null {
   return why === undefined ? null : { path, why };
 }
 
-/** A glob allows what it would exclude, so that of a folder covers all that is in it. */
+/** A glob allows the paths that it would exclude, so a folder's glob covers its contents. */
 function isAllowed(globs: readonly string[], path: string): boolean {
   const names = path.split('/');
   return names.some(

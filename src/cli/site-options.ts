@@ -12,7 +12,7 @@ interface SiteOptions {
   readonly previousFiles?: number;
 }
 
-/** What is left out stays as it is. */
+/** A setting that is left out stays unchanged. */
 export interface SiteSettings {
   readonly domain?: string | string[] | undefined;
   readonly listing?: boolean | undefined;

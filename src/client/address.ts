@@ -81,7 +81,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
     let stage: Stage = 'connecting';
     let failure: { thrown: unknown } | null = null;
     const sent = request(url, {
-      // A kept connection may have died unnoticed. Nobody could tell whether the request arrived.
+      // A kept connection may have died unnoticed, which would leave the outcome unknown.
       agent: isSentOnce(asked) ? single : kept,
       method: asked.operation.method,
       path: prefix + asked.path,

@@ -11,7 +11,7 @@ export interface Operation {
   readonly method: string;
   /** `{*path}` may contain slashes. */
   readonly path: string;
-  /** What it may change: nothing, the cluster through any node, or the node that gets it. */
+  /** What the operation may change: nothing, the cluster, or only the node that gets it. */
   readonly effect: 'none' | 'cluster' | 'node';
   /** Every node honours `Idempotency-Key` for it. */
   readonly keyed?: true;

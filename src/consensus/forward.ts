@@ -242,7 +242,7 @@ export function onProposeReply(core: RaftState, from: PeerId, message: ProposeRe
     const { index, term, result, code, detail } = item;
     if (item.status === 'applied') settle(core, pending, { type: 'applied', index, term, result });
     else if (code === 'not-leader') {
-      // Not taken there: it waits for the next leader, or for the resend to this one.
+      // The node refused it, so the proposal waits for the next leader, or for a resend.
       if (pending.givenTo === from) {
         pending.givenTo = null;
         pending.attempts = Math.max(0, pending.attempts - 1);

@@ -45,7 +45,7 @@ import { isVoteless } from './voter-liveness.ts';
 
 /** A member that only pulls gets a heartbeat at most once in this many rounds. */
 const greetingHeartbeats = 10;
-/** A standby counts for no majority, so it gets the first round and then one in this many. */
+/** A standby counts for no majority. After its first round, it gets one round in this many. */
 const standbyHeartbeats = 3;
 
 /** Makes the winner of a real vote the leader. It acts once its voters' promises have expired. */
@@ -291,7 +291,7 @@ export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
   onOwnCommit(core, lead);
 }
 
-/** One sample a heartbeat; older than an election timeout only the newest matters. */
+/** Samples the commit index. Of samples older than an election timeout, it keeps the newest. */
 function noteCommitAt(core: RaftState, lead: LeaderState): void {
   const nowMs = core.now.monoMs;
   lead.commits.push({ atMs: nowMs, index: core.commit });

@@ -16,7 +16,7 @@ import type { HardState, Restored, SnapshotMeta } from './api.ts';
 
 type LogOrigin = Pick<SnapshotMeta, 'index' | 'term' | 'hash'>;
 
-/** What the new log inherits from the old one. */
+/** The state that the new log inherits from the old one. */
 export interface Legacy {
   /** The position in the old log of the state that the new log starts from. */
   readonly after: LogOrigin;

@@ -28,7 +28,7 @@ export const cooldownMsMax = 600_000;
 /** A leader that lasted this many hold times resets the cool-down. */
 export const holdsToReset = 10;
 
-/** What floating point may add to a product. */
+/** The rounding error that floating point may add to a product. */
 const roundingMs = 1e-6;
 
 /**

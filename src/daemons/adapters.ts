@@ -23,7 +23,7 @@ export interface AdapterDeps {
   readonly kuboEndpoint?: () => Endpoint | null;
   /** Host that swarms listen on. */
   readonly swarmHost: string;
-  /** Text of the cluster's network key file; null: this node has none yet. */
+  /** The text of the cluster's network key file; null if this node has no key yet. */
   readonly networkKey: () => Promise<string | null>;
   readonly federation: Federation;
   readonly foreignPeers: ForeignPeers;

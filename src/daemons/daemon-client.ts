@@ -29,7 +29,7 @@ export interface Endpoint {
   /** Value of the `Authorization` header, or null. */
   readonly authorization: string | null;
   readonly tls: { readonly ca: string | null; readonly serverName: string | null } | null;
-  /** Somebody else's server, such as a gateway, and so reached through the proxy if one is set. */
+  /** A foreign server, such as a gateway. It is reached through the proxy, if one is set. */
   readonly isOutside?: boolean;
 }
 
@@ -57,7 +57,7 @@ export interface DaemonClient {
   readonly authorization: Endpoint['authorization'];
   /** One JSON document. */
   json<T>(schema: z.ZodType<T>, ask: Ask): Promise<T>;
-  /** The same; null where there is none (404). */
+  /** Like `json`, but null for status 404. */
   found<T>(schema: z.ZodType<T>, ask: Ask): Promise<T | null>;
   /** Every line of newline-delimited JSON; 204 is an empty list. */
   lines<T>(schema: z.ZodType<T>, ask: Ask): Promise<T[]>;

@@ -34,7 +34,7 @@ function argvOf(pid: number): string[] {
   }
 }
 
-/** `pid`: our daemon that has this port; null: it is not ours. */
+/** `pid` is our daemon that has this port, or null if another process has it. */
 export function holdersOf(port: number, listening: ReadonlySet<number>, pid: number | null) {
   const in_use = listening.has(port);
   const argv = in_use && pid !== null ? argvOf(pid) : [];

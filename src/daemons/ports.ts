@@ -25,7 +25,7 @@ export interface ChosenPorts {
 /** Whether the bind failed because the port is in use or forbidden to this user. */
 const isTaken = (thrown: unknown): boolean => ['EADDRINUSE', 'EACCES'].includes(systemCode(thrown));
 
-/** On a machine without IPv6 nobody listens there. */
+/** A machine without IPv6 has no listener there. */
 const lacksFamily = (thrown: unknown): boolean =>
   ['EAFNOSUPPORT', 'EADDRNOTAVAIL'].includes(systemCode(thrown));
 
@@ -70,7 +70,7 @@ export interface PortRequests {
   readonly claimed: (port: number) => boolean;
   /** Reserves it on this machine; false: another agent was first. */
   readonly reserve?: (port: number) => Promise<boolean>;
-  /** Was started by this agent for this daemon, although its notes do not describe it. */
+  /** Whether this agent started the process for this daemon, although no note describes it. */
   readonly isOrphan: (owner: ProcessInfo) => boolean;
 }
 

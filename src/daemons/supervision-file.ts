@@ -28,7 +28,7 @@ export interface SupervisionFile {
    * applies to this run. The failure is reported, and every call retries the write.
    */
   save(record: SuperviseRecord): void;
-  /** Resolves when what was saved is on the disk, or is known as unsaved. */
+  /** Resolves when the last save is on the disk, or is known to have failed. */
   written(): Promise<void>;
   /** Describes what could not be written and why; empty if everything is on disk. */
   unsaved(): readonly string[];
@@ -41,7 +41,7 @@ export function createSupervisionFile(
   onUnsaved: (why: string) => void,
 ): SupervisionFile {
   const path = join(folder, 'supervision.json');
-  /** What is added to this run's monotonic time to get wall time. */
+  /** Add this to this run's monotonic time to get wall time. */
   const offsetMs = clock.wallMs() - clock.now().monoMs;
   let stored: string | null = null;
   let latest = { text: '', desired: '' };

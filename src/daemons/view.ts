@@ -26,7 +26,7 @@ export interface ViewParts {
   readonly unenforced: readonly string[];
   readonly notes: readonly string[];
   readonly remarks: readonly Remarks[];
-  /** What is added to monotonic time to get wall time. */
+  /** Add this to monotonic time to get wall time. */
   readonly wallOffsetMs: Ms;
 }
 

@@ -28,7 +28,7 @@ import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { actInTurn } from './daemon-turn.ts';
 import type { Restarts } from './restarts.ts';
 
-/** What the mesh may add to the time that a request itself allows. */
+/** The time that the mesh may add to a request's own timeout. */
 const transitMs: Ms = 5000;
 
 const answerSchemas: Readonly<Record<DaemonRequest['type'], z.ZodType>> = {

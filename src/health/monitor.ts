@@ -108,7 +108,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const startedMs = nowMs();
   const records = createRecordTable<HealthGossip>();
   let beat = 0;
-  /** Whom the last record accuses. */
+  /** The members that the last record accuses. */
   let accused: readonly PeerId[] = [];
   let mustRefute = false;
   let ticks = 0;
@@ -249,7 +249,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const publisher = createPublisher({
     nowMs,
     members: () => watched.length,
-    // It follows the member record, which carries the certificate.
+    // The first health record follows the member record, which carries the certificate.
     firstMs: 1.5 * firstRecordMs(directory.meshPeers().length),
     doubt: detector.doubt,
     corrects: () => mustRefute || accused.some((peer) => !accusedNow().includes(peer)),

@@ -62,7 +62,7 @@ export interface Gossiper {
   opened(peer: PeerId): void;
   /** `again`: the record is unchanged. */
   publish(topic: string, body: Uint8Array, again?: boolean): Promise<void>;
-  /** Exchanges digests with a few peers now; with whom. */
+  /** Exchanges digests with a few peers now, and returns those peers. */
   catchUp(): Promise<PeerId[]>;
   /** Answers the requests of the exchange. */
   answer(from: PeerId, name: string, body: Uint8Array): Promise<Uint8Array>;

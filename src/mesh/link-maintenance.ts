@@ -21,7 +21,7 @@ const measuredMax = 16;
 const minorRounds = 6;
 /** Unanswered pings in a row until silent connections are given up. */
 const silentRoundsMax = 2;
-/** The same where other bytes still arrive. On a slow link, a ping waits behind what was sent. */
+/** The limit while other bytes still arrive. On a slow link, a ping waits behind sent data. */
 const slowRoundsMax = 20;
 /** Longer than the pause between the probes of a peer that only receives. */
 const advancesWithinMs: Ms = 8000;
@@ -45,7 +45,7 @@ export interface Upkeep {
   isSilent(peer: PeerId): boolean;
   /** Peers that answered no ping, or took no gossip, in the last round. */
   oneSided(): ReadonlySet<PeerId>;
-  /** Opens the gossip stream to everybody who lacks it, now; to whom. */
+  /** Opens the gossip stream to every peer that lacks it, and returns those peers. */
   repairGossip(): Promise<PeerId[]>;
   stats(): { pings_lost_total: number; gossip_mended_total: number; surplus_closed_total: number };
 }

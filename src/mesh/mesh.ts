@@ -227,7 +227,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     return links.peers().some((peer) => peers.get(peer)?.votes);
   }
 
-  /** A member that nobody dials for us soon. */
+  /** A member that neither side will dial soon. */
   const isRemote = (peer: PeerId): boolean =>
     peers.has(peer) && !links.connected(peer) && (!neighbours.includes(peer) || isBystander());
 

@@ -50,7 +50,7 @@ function join(socket: Socket, { group, via }: Endpoint): void {
   try {
     socket.addMembership(group, via);
   } catch (error) {
-    // It is a member already.
+    // The socket has already joined the group.
     if (systemCode(error) !== 'EADDRINUSE') throw error;
   }
 }

@@ -15,9 +15,9 @@ const fastRedials = 2;
 const backoff: Backoff = { firstMs: 100, maxMs: 5000 };
 /** The first redial of a link that can wait comes as late as after this many failures. */
 const patientFailures = 6;
-/** A link that closes younger than this is flapping: it gets few immediate redials. */
+/** A link that closes sooner than this is flapping, and gets few immediate redials. */
 const steadyMs = 1000;
-/** A link that closes sooner gets its fast redials this often, then once per `msPerFlap`. */
+/** A flapping link gets its fast redials this many times, then once per `msPerFlap`. */
 const flapsBurstMax = 5;
 const msPerFlap: Ms = 500;
 /** A first dial waits for the other side if its id is the smaller one: one connection, not two. */
@@ -46,7 +46,7 @@ export interface Reconnector {
   setTargets(peers: readonly PeerId[]): void;
   /** New addresses are known: dial without waiting for the back-off. */
   hurry(peer: PeerId): void;
-  /** Dials everybody that is not linked, without waiting; whom. */
+  /** Dials every peer without a link at once, and returns those peers. */
   hurryAll(): PeerId[];
   opened(peer: PeerId): void;
   closed(peer: PeerId): void;

@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 
 /** After this long with nothing in flight, the link may have changed, and is measured again. */
 const forgetMs: Ms = 2000;
-/** The most that one late acknowledgement takes away. It may only tell of a busy process. */
+/** One late acknowledgement shrinks the window at most to this share, as the peer may be busy. */
 const shrinkFactor = 0.75;
 
 export interface SendWindowOptions {

@@ -17,7 +17,7 @@ export interface StreamWriter {
   attach(stream: Stream): void;
   /** Later writes wait for this pacer's window. */
   paceBy(pacer: Pacer): void;
-  /** Forgets the stream and what was not written yet; answers how many frames that was. */
+  /** Forgets the stream and the unwritten frames, and returns their number. */
   detach(): number;
   readonly attached: boolean;
 }

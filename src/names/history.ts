@@ -19,7 +19,7 @@ import type { NameDeps } from './api.ts';
 import type { PathState } from './path-history.ts';
 
 export interface KeptVersion extends NameVersion {
-  /** Who the pin belongs to. */
+  /** The owner of the pin. */
   readonly pin: 'name' | 'user' | 'missing';
   readonly atPath?: PathState;
 }

@@ -31,7 +31,7 @@ export const domainsMax = 20;
 
 type PlainSetting = 'keep' | 'keepForMs' | 'quotaBytes' | 'previousFilesMs' | 'published';
 
-/** What is left out stays as it is. */
+/** A setting that is left out stays unchanged. */
 export type WantedSettings = {
   readonly [K in PlainSetting]?: NameSettings[K] | undefined;
 } & WantedAccess & {

@@ -46,7 +46,7 @@ export interface TurnQuestion {
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
   readonly updates: Updates;
-  /** Who won the last elections, newest first. */
+  /** The winners of the last elections, newest first. */
   terms(limit: number): Promise<Answer<'TermList'>['terms']>;
   switchover(how: { to: string | null; dryRun: boolean }): Promise<SwitchoverAnswer>;
   /** null: this node. */

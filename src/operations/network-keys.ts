@@ -146,7 +146,7 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
       );
     const [sent] = (await records()).filter(({ state }) => state === 'sending');
     const current = sent?.key ?? ring.keys().sending;
-    // Their ipfs-cluster peers would keep the first secret. But no rotation returns to that one.
+    // Older members' ipfs-cluster peers would keep the first secret, which no rotation restores.
     const older = changesSecret(current) ? [] : members.filter((one) => runs(one) && isOld(one));
     const marks = { changesSecret: older.length === 0, after: deps.lastRemoved() };
     const key = markedKey(randomBytes(keyRandomBytes).toString('hex'), marks);

@@ -92,7 +92,7 @@ async function planAsNew(deps: PinDeps, changes: readonly PinChange[]): Promise<
   });
 }
 
-/** A pin that appears after the plan refuses it, since its name would be lost. */
+/** If a pin appears after the plan, the entry is refused, since that pin's name would be lost. */
 function pinCommands({ holds, command }: Planned, name: string | undefined): SimpleCommand[] {
   const put = orThrow(command);
   if (name === undefined || put.type !== 'pin.put') return [put];

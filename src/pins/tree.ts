@@ -15,7 +15,7 @@ interface Sized {
 const sumOf = (rows: Iterable<Sized>): number =>
   [...rows].reduce((sum, { bytes }) => sum + bytes, 0);
 
-/** The bytes that the sum of these rows has more than once. Only copies on this node show them. */
+/** The bytes that these rows' sizes count more than once. Only local copies can show that. */
 async function repeatedBytesOf(deps: PinDeps, rows: readonly Sized[]): Promise<number> {
   const distinct = new Map(rows.map((row) => [row.cid, row]));
   const ofSameCids = sumOf(rows) - sumOf(distinct.values());

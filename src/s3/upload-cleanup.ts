@@ -25,7 +25,7 @@ import type { S3Deps } from './api.ts';
 export const uploadsEveryMs: Ms = 10_000;
 const partsAtOnce = 200;
 
-/** A pin that somebody has taken over stays. */
+/** A pin that a user or a name has taken over stays. */
 const unpinCommands = ({ cid, pin, count }: Holds): SimpleCommand[] =>
   pin !== null && count === 0 && pinKindOf(pin) === 'upload'
     ? [{ type: 'pin.rm', cid, expectedVersion: pin.version }]

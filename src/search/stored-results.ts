@@ -16,7 +16,7 @@ import type { ReadPack } from './packs/pack-store.ts';
 import { cidIn, idOf, keyOf, type ResultKind, type Row } from './plan/rows.ts';
 
 export type ResultRow<Kind extends ResultKind> = Row<Kind> & {
-  /** The pack that holds it, if it is not in the catalog. */
+  /** The pack that holds the row, if the row is not in the catalog. */
   readonly pack?: CidText;
 };
 

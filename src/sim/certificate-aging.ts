@@ -33,7 +33,7 @@ export function createCertificateAging(world: World, prng: Prng): LastAct {
     if (kind <= 1) people.rotate();
     else if (kind <= 3) people.retire(prng.chance(0.5));
     else if (kind <= 6) people.setRole(node, prng.pick(['master', 'worker', 'leecher']));
-    // Somebody must be left who votes and certifies.
+    // A member must be left that votes and certifies.
     else if (members.length > 3 && node.certificate.role !== 'master') people.revoke(node);
   }
 

@@ -14,9 +14,9 @@ import type { SimNode } from './sim-node-api.ts';
 export interface ConfigurationChecks {
   onStart(node: SimNode): void;
   onPersist(node: SimNode, job: PersistJob): void;
-  /** Somebody asked for a change of voters. */
+  /** An operator has asked for a change of voters. */
   excuse(untilMs: Ms): void;
-  /** Somebody asked for this peer to be let in anew. */
+  /** An operator has asked for this peer to be admitted anew. */
   expectAnew(peer: PeerId): void;
   /** Joint changes that were left. */
   changes(): number;

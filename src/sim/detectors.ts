@@ -23,7 +23,7 @@ interface Watcher {
   readonly node: SimNode;
   readonly detector: FailureDetector;
   beat: number;
-  /** What came while the process stood still. */
+  /** The events that arrived while the process was frozen. */
   waiting: (() => void)[];
 }
 

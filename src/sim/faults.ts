@@ -62,7 +62,7 @@ export interface FaultDeps {
   readonly only: readonly FaultKind[];
 }
 
-/** What a node in trouble began may still be under way for so long after it. */
+/** Work that a faulty node began may still be under way this long after the fault. */
 const wornOffMs: Ms = 1500;
 
 type Episode = (lastsMs: Ms) => void;

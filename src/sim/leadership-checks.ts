@@ -88,7 +88,7 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
       fail('no-right-to-vote', `${node.id} (${node.certificate.role}) grants ${reply.type}`);
   }
 
-  /** With fewer than two that believe to lead, nobody but them may act, nobody collides. */
+  /** Only a node that believes that it leads may act, so a collision takes two of those. */
   function afterStep(node: SimNode): void {
     if (!node.leads() && node.core()?.mayAct(node.now()) != null)
       fail('acts-without-lead', `${node.id} may act and does not say that it leads`);

@@ -18,7 +18,7 @@ import type { SimNode } from './sim-node-api.ts';
 export interface LogChecks {
   readonly oracle: Oracle;
   readonly catalogs: RealCatalogs;
-  /** `id` applies this entry: the answer that everybody gives to it. */
+  /** Returns the result that every node must get when it applies this entry. */
   apply(id: PeerId, entry: Entry): AppliedResult;
   onStart(node: SimNode): void;
   onPersist(node: SimNode, job: PersistJob): void;

@@ -40,7 +40,7 @@ export function createLostMajority(world: World, prng: Prng): LastAct {
     const fewest = voting.length - Math.floor(voting.length / 2);
     const lost = others.slice(0, fewest + prng.int(others.length - fewest + 1));
     for (const node of lost) world.end(node.number, prng.chance(0.5) ? 'kill' : 'power');
-    // What nobody acknowledges may be in its log all the same.
+    // Writes that are never acknowledged may still reach the survivor's log.
     for (let i = prng.int(4); i > 0; i--) writeAstray(world, prng, survivor, world.clients);
     run(prng.range(0, aloneMsMax));
     const old = epochOf(world);

@@ -49,7 +49,7 @@ export interface NodeDisk {
   open(epoch: EpochId): { restored: Omit<Restored, 'appliedIndex'> } | { damage: string };
 }
 
-/** So many of the last fsyncs are remembered with the time they took. */
+/** This many of the last fsyncs are remembered, with their durations. */
 const rememberedMax = 64;
 
 /** The jobs of the next fsync: up to, and never beyond, one that installs a snapshot. */

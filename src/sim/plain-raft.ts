@@ -12,7 +12,7 @@ const heartbeatMs: Ms = 100;
 const electionMsMin: Ms = 600;
 const electionMsMax: Ms = 900;
 const delayMs: Ms = 1;
-/** A leader that lasts this long with a majority behind it counts as one that stays. */
+/** A leader that keeps a majority for this long counts as stable. */
 const staysMs: Ms = 2500;
 const limitMs: Ms = 15_000;
 

@@ -93,7 +93,7 @@ function versionOf({ db }: Replica, type: string, key: string): number {
   return Number(statement(db, sql).get(type, key)?.version ?? 0);
 }
 
-/** What of a catalog at the end of the history is not as the oracle has it, or null. */
+/** Describes how a catalog at the end of the history differs from the oracle, or is null. */
 function difference(replica: Replica, oracle: Oracle): string | null {
   const { drains, pause } = operationRecords(replica.db, {}) as OperationRecords;
   const { drained, pausedUntilMs } = oracle.maintenance();
@@ -152,7 +152,7 @@ export function createRealCatalogs(deps: RealCatalogDeps): RealCatalogs {
     return replicas.reduce((last, one) => (one.index < last.index ? one : last));
   }
 
-  /** One in the state after entry `index`: the nearest before it goes there. */
+  /** A replica in the state after entry `index`. The nearest earlier one is advanced to it. */
   function at(index: LogIndex): Replica {
     let nearest: Replica | null = null;
     for (const replica of replicas)
@@ -176,7 +176,7 @@ export function createRealCatalogs(deps: RealCatalogDeps): RealCatalogs {
     },
     install: ({ index, chunks }) => {
       const replica = behind();
-      // What it was to apply until then is still checked.
+      // The entries that the replica had yet to apply are still checked.
       if (replica.index > 0) advance(replica, index);
       replica.catalog.restore(chunks);
       replica.index = index;

@@ -56,7 +56,7 @@ export function createRestoredCluster(
   }
 
   function join(slot: number, operator: Operator): void {
-    // Somebody may have started the old one again.
+    // An operator may have started the old node again.
     world.end(slot, 'power');
     const role = prng.pick(['master', 'worker', 'worker', 'leecher'] as const);
     const node = world.replace(slot, certificate(`r${slot}`, role, prng.int(3)));

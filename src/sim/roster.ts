@@ -99,7 +99,7 @@ export function createRoster({ world, operator, prng, spare }: RosterDeps): Rost
     const node = nodeAt(prng.pick(active));
     if (!node.admitted) return;
     const old = node.certificate;
-    // Somebody must be left who may lead.
+    // A voter must be left that may lead.
     const able = voting().filter((other) => other.certificate.leads).length;
     const may = old.role === 'worker' && (able > 2 || !old.leads);
     const leads = may && prng.chance(0.5) ? !old.leads : old.leads;
@@ -114,7 +114,7 @@ export function createRoster({ world, operator, prng, spare }: RosterDeps): Rost
     });
   }
 
-  /** A flipped byte is found at the next start: the node is lost, and somebody new takes over. */
+  /** A flipped byte is found at the next start. The node is lost, and a new one replaces it. */
   function damage(): void {
     // A permanent loss is tolerated only with three or more voters, and not during a change.
     const leader = world.nodes.find((node) => node.leads());

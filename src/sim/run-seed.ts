@@ -180,7 +180,7 @@ function settle(world: World, { faults, clients, people }: Ending): void {
 
 type MakeAct = (prng: Prng) => LastAct;
 
-/** Prepared before it burns: some need something of that time. */
+/** Prepared before the faults begin, because some last acts need state from that time. */
 function prepareLastAct(world: World, plan: SeedPlan, prng: Prng): MakeAct | null {
   switch (plan.lastAct) {
     case 'lost-majority':

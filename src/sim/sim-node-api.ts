@@ -31,7 +31,7 @@ export type ProcessState = 'running' | 'stopped' | 'absent';
 /** A machine's catalog (`createNodeCatalog` in world.ts). */
 export interface NodeCatalog {
   appliedIndex(): LogIndex;
-  /** What a loss of power goes back to. */
+  /** The index to which a power cut sets the catalog back. */
   checkpointIndex(): LogIndex;
   apply(entries: readonly Entry[]): AppliedResult[];
   dump(): Dump;

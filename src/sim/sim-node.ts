@@ -116,7 +116,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     leads = false;
     clock.restart(startedMs);
     const { restored } = opened;
-    // Nobody needs it: without this draw every recorded seed would be another run.
+    // The value is unused, but without this draw every recorded seed would run differently.
     prng.hex(16);
     core = createConsensus({
       id: node.id,

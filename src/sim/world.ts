@@ -101,7 +101,7 @@ export interface World extends Omit<EpochChecks, 'clusterId' | 'epoch' | 'durabi
   disturb(to: number): void;
   /** Every node that may act gives an order to `to`. */
   giveOrder(to: number): void;
-  /** The real catalogs of all epochs come to the end of what was committed there. */
+  /** Applies everything that was committed to the real catalogs of all epochs. */
   settle(): void;
   close(): void;
 }

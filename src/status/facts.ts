@@ -91,7 +91,7 @@ export function stalledByLeader(input: VotingInput): readonly PeerId[] {
   return (leader === null ? null : currentHealthRecordOf(input, leader))?.stalledVoters ?? [];
 }
 
-/** The age of the leader's word on the voters; null if this node has none. */
+/** The age of the leader's report on the voters; null if this node has none. */
 export function evidenceAgeMsOf(input: VotingInput): Ms | null {
   const { leader } = input.consensus;
   if (leader === null || currentHealthRecordOf(input, leader) === null) return null;

@@ -25,7 +25,7 @@ export interface FleetDaemon {
   readonly state: string | null;
   readonly version: string | null;
   readonly peers: number | null;
-  /** Those that are pinned on its machine. */
+  /** The number of pins that are pinned on its machine. */
   readonly pins: number | null;
   readonly height: number | null;
   readonly epochsBehind: number | null;

@@ -93,7 +93,7 @@ export interface NodeView {
   whyMute(peer: PeerId): string | null;
   /** The voters and the daemons as they are now, for a prediction. */
   facts(): Facts;
-  /** The age of the leader's word on the voters; null if this node has none. */
+  /** The age of the leader's report on the voters; null if this node has none. */
   evidenceAgeMs(): Ms | null;
   failureTolerance(): number;
 }

@@ -4,7 +4,7 @@ import { AgentError } from '../base/error.ts';
 
 /** The largest flat folder. */
 export const patchedBytesMax = 256 * 1024;
-/** So many bytes of a folder always include part of a hash, unless its names are long. */
+/** This many bytes of a folder always include part of a hash, unless its names are long. */
 const probeBytes = 48;
 /** A probe is sought only this far ahead, which bounds the time for unrelated blocks. */
 const searchBytesMax = 4096;

@@ -110,7 +110,7 @@ function isBefore(bytes: Buffer, aFrom: number, aTo: number, bFrom: number, bTo:
 
 function skipSimple(bytes: Buffer, at: number, first: number): number {
   if (first >= 0xf4 && first <= 0xf7) return at + 1;
-  // Floats that a shorter form can't hold; those of one are rare enough for the usual way.
+  // Takes only floats that no shorter form can hold. The others are rare, and take the slow path.
   if (first !== 0xfb || at + 9 > bytes.length) return -1;
   const value = bytes.readDoubleBE(at + 1);
   const shorter = Number.isSafeInteger(value) || Math.fround(value) === value;

@@ -72,7 +72,7 @@ function head(major: number, argument: number): void {
   }
 }
 
-/** Whether the value was written; otherwise what is in the scratch is worth nothing. */
+/** Whether the value was written. If not, the scratch buffer holds nothing usable. */
 function write(value: unknown, depth: number): boolean {
   switch (typeof value) {
     case 'string':
@@ -112,7 +112,7 @@ function writeFloat(value: number): boolean {
   floats.setFloat32(0, value);
   const bits = floats.getUint32(0);
   const exponent = ((bits >>> 23) & 0xff) - 127;
-  // What a half float would hold as a subnormal number is rare, and not worth the lines.
+  // A value that a half float would hold as a subnormal number is rare, and takes the slow path.
   if (exponent >= -24 && exponent < -14) return false;
   if (exponent >= -14 && exponent <= 15 && (bits & 0x1fff) === 0) {
     const sign = (bits >>> 16) & 0x8000;

@@ -139,7 +139,7 @@ export interface ClaimsQuestion {
   readonly floor: number;
 }
 
-/** By this clock its time has not begun: this clock is behind, or was ahead where it was made. */
+/** The certificate is not valid yet: this clock is behind, or the issuer's was ahead. */
 export const isEarly = ({ nbf }: Claims, wallMs: Ms): boolean =>
   nbf * 1000 - wallMs > clockToleranceMs;
 

@@ -234,7 +234,7 @@ export const envelopeSchema = z.looseObject({
 });
 export type Envelope = z.infer<typeof envelopeSchema>;
 
-/** What applying answered; kept with the session and under the idempotency key. */
+/** The result of applying a command; kept with the session and under the idempotency key. */
 export type CommandResult =
   | { ok: true; index: number; version: number | null; value: unknown }
   | {
@@ -327,10 +327,10 @@ function readPlainResult(result: Uint8Array): CommandResult | null {
   return { ok: true, index, version, value: null };
 }
 
-/** What every result has. Its other fields are as the program wrote them that applied the entry. */
+/** The fields of every result. Its other fields depend on the release that applied the entry. */
 const resultSchema = z.looseObject({ ok: z.boolean(), index: z.int().min(0) });
 
-/** The result, also of another node's apply; throws `bad-request` when it is none. */
+/** Decodes a result, also another node's. Throws `bad-request` if it is invalid. */
 export function decodeResult(bytes: Uint8Array): CommandResult {
   const plain = readPlainResult(bytes);
   if (plain !== null) return plain;

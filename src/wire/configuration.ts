@@ -34,7 +34,7 @@ const departureSchema = z.looseObject({
 });
 export type Departure = Readonly<z.infer<typeof departureSchema>>;
 
-/** Departures that are remembered with all that is known of them. */
+/** The most departures that are remembered in full. */
 export const departedMax = 256;
 /**
  * For older departures only the last 13 bytes of the key are kept. A member that left before those
@@ -106,13 +106,13 @@ const changeSchema = z.discriminatedUnion('type', [
   }),
   /** Voters by hand; the automatic rule makes its own. */
   z.looseObject({ type: z.literal('voters'), voters: z.array(peer).min(1).max(votersMax) }),
-  /** Another role of a member; who may not vote any more stops being a voter by it. */
+  /** Changes a member's role. A member that may no longer vote stops being a voter. */
   z.looseObject({ type: z.literal('role'), member: certificateSchema }),
   /** Raises the state version. */
   z.looseObject({ type: z.literal('state'), version: z.int().min(2) }),
 ]);
 
-/** A change of the configuration that somebody asked for. */
+/** A requested change of the configuration. */
 export type ConfigurationChange = Declared<z.infer<typeof changeSchema>>;
 
 export function encodeChange(change: ConfigurationChange): Uint8Array {

@@ -18,7 +18,7 @@ export function fromCbor(what: string, bytes: Uint8Array): unknown {
   }
 }
 
-/** The same for what any peer may send; throws `too-large` as well. */
+/** Decodes bytes that any peer may send. Also throws `too-large`. */
 export function fromPeer(what: string, bytes: Uint8Array): unknown {
   refuseCrowded(what, bytes);
   return fromCbor(what, bytes);

@@ -11,7 +11,7 @@ export const frameBytesMax = 4 * 1024 * 1024;
 export const nameBytesMax = 64;
 
 const lengthBytes = 4;
-/** Pieces of a frame that wait one by one; a piece of one byte takes hundreds to be kept. */
+/** The most pieces of a frame that are kept apart, since even a one-byte piece costs hundreds. */
 const looseMax = 1024;
 
 /** `frames`, each behind its length, as one buffer. */
@@ -39,7 +39,7 @@ export interface FrameDecoder {
   readonly bytesPending: number;
 }
 
-/** Bytes of the largest frame that is taken now, for one that announces so many. */
+/** Given a frame's announced length, returns the size of the largest frame that is taken now. */
 export type FrameLimit = (length: number) => number;
 
 /** Splits a byte stream into frames of at most `limit`. */

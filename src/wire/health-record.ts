@@ -130,7 +130,7 @@ export const healthGossipSchema = z.looseObject({
   chain: chainReportSchema.optional().catch(undefined),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
-  /** The members that it cannot reach, each with the newest of their records that this covers. */
+  /** The members that it can't reach, each with the newest record that the accusation covers. */
   accused: z
     .array(
       z.looseObject({

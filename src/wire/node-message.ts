@@ -68,7 +68,7 @@ export const helloSchema = z.looseObject({
   statusUrl: z.string().max(512).nullable(),
   addresses: z.array(address).max(16),
   leader: peerId.nullable(),
-  /** Whom the publisher knows, so that a newcomer reaches everybody before the first gossip. */
+  /** The members that the publisher knows, so that a newcomer reaches all before any gossip. */
   members: z.array(z.looseObject({ peerId, addresses: z.array(address).max(16) })).max(256),
   /** How the authority of the publisher's certificate came to be; absent: it is the first one. */
   chain: chainSchema.optional(),
@@ -339,7 +339,7 @@ export type GapsAnswer = z.infer<typeof gapsAnswerSchema>;
 /** Who has this version of a name, or what is left of its edits? Asked of the leader. */
 export const survivorsSchema = z.looseObject({
   name: z.string().max(64),
-  /** One that edits have passed since stands for the last that they made. */
+  /** A version that edits have passed since stands for the last version that they made. */
   version: z.int().min(0),
   /** How long the leader may wait for the reports of running nodes. */
   waitMs: z.number().min(0).max(60_000),

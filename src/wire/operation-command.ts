@@ -15,7 +15,7 @@ const pauseSet = z.looseObject({
   type: z.literal('pause.set'),
   owner,
   reason,
-  /** Wall time, ms since the Unix epoch; null: until somebody resumes. */
+  /** Wall time, in ms since the Unix epoch; null if the pause lasts until an operator resumes. */
   expiresAtMs: z.number().nullable(),
 });
 const pauseClear = z.looseObject({ type: z.literal('pause.clear') });

@@ -36,7 +36,7 @@ export interface Restored {
 
 export const topOf = ({ root }: Found): string => cidText(root);
 
-/** The same content as all that a folder has, at this path. */
+/** Wraps the content in folders, so that it lies at `path`. */
 export async function atPath(found: Found, path: readonly string[]): Promise<Found> {
   if (path.length === 0) return found;
   const load: BlockLoader = async (cid) =>

@@ -72,7 +72,7 @@ async function makeName(
     });
   const made = await put(0, quotaBytes).catch(async (thrown: unknown) => {
     if (!(thrown instanceof ClientError) || thrown.code !== 'too-large') throw thrown;
-    // The name was over its quota, and only a name that has its content already can be that.
+    // The name was over its quota. Restore its content first, and set the quota afterwards.
     return put((await put(0, null)).version, quotaBytes);
   });
   // This leaves the pin to the name.

@@ -146,7 +146,7 @@ async function isBetterInCluster(
   return now?.cid === cidText(newest.cid) && !(await lacksCopy(client, now.cid));
 }
 
-/** Nobody knows whether an earlier version was ever public. */
+/** A backup does not record whether an earlier version was ever public. */
 const wasPublic = ({ listed, isCurrent }: State): boolean =>
   isCurrent && listed?.type === 'name' && listed.public;
 
@@ -227,7 +227,7 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
     if (damage !== null) damages.push(damage);
     if (restored === null) continue;
     const { snapshot, notes, lacks, ...one } = restored;
-    // What is done is shown at once, since a later one may fail.
+    // Each result is printed at once, since a later restore may fail.
     if (!options.json)
       io.out(
         `${only} from ${snapshotText(snapshot)} ${notes.join(`\n${only} `)}\n` +

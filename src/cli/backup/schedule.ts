@@ -146,7 +146,7 @@ async function warnOfExpiry(
     );
 }
 
-/** Those of the flags that have a value. */
+/** The flags that have a value, as arguments. */
 const wordsOf = (flags: readonly (readonly unknown[])[]): string[] =>
   flags.filter(([, value]) => value !== undefined).flatMap((flag) => flag.map(String));
 
@@ -209,7 +209,7 @@ export async function installSchedule(
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
       await warnOfExpiry(client, options, io);
-      // Nobody is there to confirm that a removed name loses its last snapshot.
+      // The nightly job can't confirm that a removed name loses its last snapshot.
       const from = ['--yes', '--from', target.shown, ...shared];
       const prune =
         keepFor === null ? null : [...program, 'backup', 'prune', ...from, '--keep-for', keepFor];

@@ -94,7 +94,7 @@ function shortfallText(shortfall: Shortfall): string {
   return `${subject} ${cause}; ${has}${losses.length > 0 ? ', except:' : ''}\n${paths}`;
 }
 
-/** `when` begins the sentence with the next command. */
+/** `when` is the opening clause of the advice. */
 export function shortfallsText(
   shortfalls: readonly Shortfall[],
   options: RestoreOptions,

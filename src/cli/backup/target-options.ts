@@ -78,7 +78,7 @@ export const withRepository = <T>(
 
 export const isBucket = ({ shown }: Target): boolean => shown.startsWith('s3://');
 
-/** Whoever uses the cluster's S3 port has its key in the variables that a target reads. */
+/** Users of the cluster's S3 port have its key in the variables that a target reads. */
 export async function refuseOwnBucket(client: Client, target: Target, { env }: Io): Promise<void> {
   const id = isBucket(target) ? idInAccessKey(env.AWS_ACCESS_KEY_ID?.trim() ?? '') : null;
   if (id === null) return;

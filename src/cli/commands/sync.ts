@@ -21,7 +21,7 @@ import { unpreservedText } from '../unpreserved.ts';
 const leftOutShownMax = 20;
 const restMsDefault = 2000;
 
-/** Returns a function that lists the folder, and names each entry once that it leaves out. */
+/** Returns a function that lists the folder. It reports each excluded entry only once. */
 function listerOf({ io, options }: Context, folder: string): () => Promise<Listing> {
   const { hidden = false, exclude, preserve } = options as TreeFilter;
   let told = new Set<string>();

@@ -15,7 +15,7 @@ import { createLocalCluster, type LocalCluster, type LocalNode } from './local-c
 import { actingLeader, allThere, type Leader, leaderOf, until, votersSettled } from './wait.ts';
 import { prepareWorkspace, type WorkspaceOptions } from './workspace.ts';
 
-/** Nobody watches a script, so each step of its start has an end. It usually takes 3 s. */
+/** A script runs unattended, so each step of its start has a deadline. It usually takes 3 s. */
 const scriptStepMsMax = 300_000;
 const reviveMsMax = 30_000;
 const founderPollMs = 20;

@@ -73,7 +73,7 @@ export async function acquire(
   const givenUp = new AbortController();
   stopped.addEventListener('abort', () => setTimeout(() => givenUp.abort(), lastAnswerMs).unref());
   const how = { idempotencyKey: randomUUID(), timeoutMs: askMsMax, signal: givenUp.signal };
-  /** Each kind of obstacle is told once. */
+  /** Each kind of obstacle is reported once. */
   const told = new Set<string>();
   while (!stopped.aborted) {
     try {

@@ -51,7 +51,7 @@ export interface LocalDag {
   readonly files: ReadonlyMap<WalkKey, string>;
   /** The files that are at several paths. */
   readonly repeated: ReadonlySet<WalkKey>;
-  /** What the files hold whose content looks secret, by their paths in the folder. */
+  /** The kind of secret in each file whose content looks secret, by its path in the folder. */
   readonly secrets: ReadonlyMap<string, string>;
   readonly filesRead: number;
   /** The hashes that the next sync can reuse. */

@@ -216,7 +216,7 @@ export function createSync(context: Context, name: string): (listing: Listing) =
 
   return async (listing) => {
     const { folder, tree } = listing;
-    // The name is read first, so that a sync which began earlier and ends later is told.
+    // Read the name first, so that a sync which began earlier and ends later gets a conflict.
     const old = await currentOf(context, name);
     if (old === null && hasExisted)
       throw new ExitError('refused', `@${name} was removed, so the watch ends`);

@@ -41,7 +41,7 @@ export const attributesOfStats = ({ mode, mtimeNs }: BigIntStats): Attributes =>
   mtime: mtimeText(mtimeNs),
 });
 
-/** Undefined if the node has none. A time that no file system takes is left out. */
+/** Undefined if the node has no attributes. A time that no file system takes is left out. */
 export function attributesOfEntry(entry: UnixFSEntry): Attributes | undefined {
   if (entry.type !== 'file' && entry.type !== 'directory') return undefined;
   // The decoder's `mode` has a default in place of a missing one.

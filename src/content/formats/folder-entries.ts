@@ -40,7 +40,7 @@ export function sourceOf(load: (cid: CID) => Promise<Uint8Array>): Source {
 export const isSharded = ({ unixfs }: Directory): boolean =>
   unixfs.type === 'hamt-sharded-directory';
 
-/** The length of that prefix, which is the whole name of a link to an inner shard. */
+/** The length of a link's bucket prefix, which is the whole name of a link to an inner shard. */
 export const bucketDigitsOf = (fanout: bigint): number => (fanout - 1n).toString(16).length;
 
 export function badShard(cid: CID, why?: string): AgentError {

@@ -60,7 +60,7 @@ export const createKeptNodes = (): KeptNodes =>
 
 export interface NodeSource {
   readonly load: BlockLoader;
-  /** Gives those of the blocks that it has at hand, verified, for far less than loads cost. */
+  /** Returns the blocks that are at hand, verified. That costs far less than loading them. */
   peek?(keys: readonly WalkKey[]): (Uint8Array | null)[];
 }
 

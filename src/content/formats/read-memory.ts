@@ -5,7 +5,7 @@
 import { AgentError } from '../../base/error.ts';
 
 const sharedBytesMax = 32 * 1024 * 1024;
-/** What a block that is read ahead counts for. Its parent's claim of its size may be wrong. */
+/** The size assumed for a block that is read ahead, since its parent's claim may be wrong. */
 export const aheadBlockBytes = 1024 * 1024;
 /** This many reads may each keep a whole block for a client. An agent has up to three crowds. */
 const uncrowdedMax = 64;

@@ -102,7 +102,7 @@ export async function* carStream(
   function* section(cid: CID, block: Uint8Array, isWhole: boolean): Generator<Uint8Array> {
     const key = walkKey(cid);
     const isSent = sent.has(key);
-    // Remembering is optional, so it leaves room for what is not.
+    // Remembering sent blocks is optional, so it leaves room for the blocks that are read.
     const fits = sent.size < freeEntries || share.resize(usedBytes() + aheadBlockBytes);
     if (!wanted.hasDuplicates && (isSent || fits)) sent.set(key, isWhole);
     if (isSent || inlineBytes(cid) !== null) return;

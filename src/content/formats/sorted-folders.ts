@@ -22,7 +22,7 @@ import {
 } from './folder-nodes.ts';
 import { createPace } from './pace.ts';
 
-/** What is kept is dropped after this time without a listing. */
+/** The cached folders are dropped after this time without a listing. */
 const idleMs: Ms = 600_000;
 const shardedAtOnce = 2;
 /** To sort by size, this many blocks are read for the exact sizes of files. */

@@ -161,7 +161,7 @@ function lengthOf(name: string): number {
 const innerBytes = ({ name, cid, bytes }: WrittenLink): number =>
   fieldBytes(cid.length) + fieldBytes(lengthOf(name)) + 1 + varint.encodingLength(bytes);
 
-/** What the link adds to its block. */
+/** The bytes that the link adds to its block. */
 export const linkBytes = (link: WrittenLink): number => fieldBytes(innerBytes(link));
 
 /** dag-pb orders names by their UTF-8 bytes. Below U+D800 that is the order of JavaScript. */

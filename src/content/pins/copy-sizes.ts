@@ -67,7 +67,7 @@ type Steps<T> = Generator<void, T>;
 
 /** One of two copies that are compared. */
 interface Side {
-  /** Whether nodes lie below this copy, as far as that was asked. */
+  /** For each node that was checked, whether it lies below this copy. */
   readonly has: Map<NodeId, boolean>;
   /** The nodes that its walk has reached. */
   readonly met: Set<NodeId>;

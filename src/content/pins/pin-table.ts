@@ -48,7 +48,7 @@ export interface PinTable {
   /** Makes sure that the pins exist; new ones start as queued. */
   ensure(cids: readonly CidText[], nowMs: Ms): PinRow[];
   find(cid: CidText): PinRow | null;
-  /** Those of the pins that exist, in this order. */
+  /** The pins that exist among `cids`, in their order. */
   findMany(cids: readonly CidText[]): PinRow[];
   stateOf(cid: CidText): PinState | null;
   /** Returns the page of pins that follows `after`, in CID order. */
@@ -299,7 +299,7 @@ function prepareAll({ sql }: ContentDb) {
 export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   const q = prepareAll(db);
   const lists = createPinLists(db);
-  // What was being fetched when the process ended is due again at once.
+  // A pin that was being fetched when the process ended is due again at once.
   db.sql.exec("UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'fetching'");
 
   function find(cid: CidText): PinRow | null {

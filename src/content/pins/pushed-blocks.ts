@@ -14,7 +14,7 @@ import type { VerifiedBlocks } from './verified-blocks.ts';
 export const pushedLastMs: Ms = 30_000;
 const storedBlocksMax = 100_000;
 const smallFilesBytesMax = 8 * 1024 * 1024;
-/** What a small file costs besides its bytes. */
+/** The memory that a small file takes besides its bytes. */
 const smallFileCostBytes = 512;
 
 export interface PushedBlocks {

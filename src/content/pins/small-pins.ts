@@ -30,7 +30,7 @@ export interface SmallPins {
   pin(file: SmallPin): Promise<boolean>;
   /** Pins those of the CIDs that were pushed as small files. Never rejects. */
   pinPushed(cids: readonly CidText[]): Promise<void>;
-  /** The pin that is under way for this CID, if there is one. */
+  /** The running attempt to pin this CID, if there is one. */
   underWay(cid: CidText): Promise<boolean> | undefined;
 }
 

@@ -13,7 +13,7 @@ import { isStoredSql, kindOfCid, wholenessOf } from './stored-states.ts';
 
 /** Fewer links are looked up one by one. More would keep other work waiting. */
 const together = { min: 8, max: 10_000 };
-/** So many nodes take about 25 MB. */
+/** This many nodes take about 25 MB. */
 const rememberedMax = 150_000;
 const idleMs: Ms = 10_000;
 

@@ -401,7 +401,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     setOnDemand: (is) => {
       if (is === onDemand) return;
       onDemand = is;
-      // A thread that is not up gets it when it is.
+      // A thread that is not running gets the setting when it starts.
       call('setOnDemand', [is]).catch(() => undefined);
     },
     start: () => {

@@ -18,7 +18,7 @@ import type { AddEntry, CarSource } from '../api.ts';
 
 export const partBytesMax = 1024 * 1024;
 const windowBytesDefault = 4 * 1024 * 1024;
-/** What a part costs besides its bytes, so that a million empty ones are bounded as well. */
+/** The cost of a part besides its bytes, so that a million empty parts are bounded too. */
 const partCostBytes = 1024;
 
 /** A piece of one entry; `path` comes with the first, `last` with the last. */

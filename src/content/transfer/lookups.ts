@@ -30,7 +30,7 @@ interface Lookup {
   readonly cid: CID;
   readonly begunMs: Ms;
   readonly session: FetchSession;
-  /** Whom it asks. */
+  /** The providers that the lookup asks. */
   scope: 'undecided' | readonly string[] | 'all';
   readonly asked: Set<string>;
   readonly open: Set<string>;
@@ -129,7 +129,7 @@ export function createLookups(deps: LookupDeps): Lookups {
     const connected = links.connected();
     for (const [key, lookup] of [...lookups]) {
       ask(lookup, connected);
-      // One that has answered another lookup since still owes this one.
+      // A provider that has answered another lookup since still owes an answer to this one.
       for (const peer of lookup.open) if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, nowMs);
       settle(key, lookup, nowMs);
     }

@@ -42,7 +42,7 @@ async function* packedExport(endpoint: Endpoint, signal: AbortSignal): AsyncGene
   let pieces = 0;
   for await (const bytes of exportChain(endpoint, signal)) {
     yield await promisify(zstdCompress)(bytes, { chunkSize: 256 * 1024 });
-    // It was also a message, a text and a frame.
+    // Count the bytes four times: they were also allocated as a message, a text and a frame.
     sweepAfter(4 * bytes.length);
     pieces += 1;
     if (pieces % piecesPerCollection === 0) collectHeap('major');
@@ -61,7 +61,7 @@ interface ExportReader {
   drain(): Promise<void>;
 }
 
-/** It keeps the bytes from the last offset on. */
+/** The reader keeps the bytes from the last requested offset on. */
 function createExportReader(source: AsyncIterator<Buffer>): ExportReader {
   let held: Buffer = Buffer.alloc(0);
   let heldFrom = 0;

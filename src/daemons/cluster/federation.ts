@@ -47,7 +47,7 @@ export interface Federation {
   isEnrolled(peerId: string, signal: AbortSignal): Promise<boolean>;
   /** The current view from the local catalog; null until a secret exists. */
   view(): FederationView | null;
-  /** Peer id of the service on the leader's node; null: nobody leads, or it has none. */
+  /** The peer id of the service on the leader's node; null without a leader or such a service. */
   leaderService(): string | null;
   /**
    * Returns the pins that the leader's service allocates to this follower; null: unknown. `onPart`

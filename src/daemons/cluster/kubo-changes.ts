@@ -10,7 +10,7 @@ const changePattern = /\bIPFS (Pin|Unpin) request succeeded: ?(\w+)/;
 
 export interface KuboChange {
   readonly isUnpin: boolean;
-  /** With its time, so it tells one change from the next. */
+  /** The output line. It includes the time, and so tells one change from the next. */
   readonly line: string;
 }
 

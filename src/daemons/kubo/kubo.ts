@@ -268,7 +268,7 @@ export interface KuboDeps {
   readonly kuboWrites?: KuboWrites;
   /** The times of the content engine's calls. */
   readonly kuboCalls?: Timings;
-  /** Text of the cluster's network key file; null: this node has none yet. */
+  /** The text of the cluster's network key file; null if this node has no key yet. */
   readonly networkKey: () => Promise<string | null>;
 }
 

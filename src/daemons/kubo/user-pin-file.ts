@@ -13,7 +13,7 @@ const noteSchema = z.object({
 });
 export type PinNote = z.infer<typeof noteSchema>;
 
-/** Writes that nobody waits for are this far apart for each note, as each writes the whole file. */
+/** The pause between background writes, for each note, since each writes the whole file. */
 const apartMsPerNote = 0.05;
 
 const fileSchema = z.object({

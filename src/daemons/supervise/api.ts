@@ -26,7 +26,7 @@ const coldCauses = {
   'not-ready': false,
   /** The daemon runs, but its API has been silent for too long. */
   unresponsive: false,
-  /** What it needs does not run (a cluster daemon without kubo). */
+  /** A daemon that it needs does not run, as kubo for a cluster daemon. */
   'dependency-down': false,
   /** Preparing or starting it failed in a way that has no name yet; the detail has the text. */
   failed: false,
@@ -57,7 +57,7 @@ export interface SupervisePolicy {
   /** Bounds of the backoff between starts that never became ready. */
   readonly backoffMsMin: Ms;
   readonly backoffMsMax: Ms;
-  /** So many failures in a row make a crash loop, which is probed once per cool-down. */
+  /** This many failures in a row are a crash loop, which is tried once per cool-down. */
   readonly failuresMax: number;
   /** At most so many automatic starts within any window of `coolDownMs`. */
   readonly startsMax: number;
@@ -83,7 +83,7 @@ export type SuperviseEvent =
    * daemon and skips the cool-down.
    */
   | { readonly type: 'ask'; readonly what: Ask; readonly force: boolean; readonly reason?: string }
-  /** What made it fail may be gone, so the next start need not wait for the cool-down. */
+  /** The cause of the failure may be gone, so the next start need not wait for the cool-down. */
   | { readonly type: 'cause-gone' }
   | { readonly type: 'spawned'; readonly pid: number }
   | { readonly type: 'start-failed'; readonly cause: Cause; readonly detail: string }
@@ -143,7 +143,7 @@ export type SupervisorReport =
       readonly retryInMs: Ms | null;
       readonly held: string | null;
     }
-  /** The daemon does not run and starts once what it needs does; it has not failed. */
+  /** The daemon waits for a daemon that it needs. It has not failed. */
   | { readonly type: 'daemon-waits'; readonly what: string }
   /** Healing failed or is delayed, so an operator should investigate. */
   | { readonly type: 'daemon-alert'; readonly cause: Cause; readonly detail: string };

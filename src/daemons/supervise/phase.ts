@@ -26,7 +26,7 @@ export const startingAt = (nowMs: Ms, readyMsMax: Ms): Starting => ({
 export type Phase =
   | { readonly type: 'new' }
   | { readonly type: 'stopped' }
-  /** The daemon starts once what it needs runs. */
+  /** The daemon starts once the daemons that it needs run. */
   | { readonly type: 'needing'; readonly reason: StartReason }
   /** Asked to start; the process is not there yet. */
   | { readonly type: 'preparing' }

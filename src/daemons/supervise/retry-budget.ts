@@ -19,7 +19,7 @@ type Kept = Pick<SuperviseRecord, 'failures' | 'restarts' | 'lastHealMs'>;
 
 export interface RetryBudget {
   kept(): Kept;
-  /** So many failures in a row that it is a crash loop. */
+  /** Whether there were enough failures in a row for a crash loop. */
   loops(): boolean;
   /** Counts a failure. `afterSuccess` restarts the count at one. */
   failed(afterSuccess: boolean): void;

@@ -105,7 +105,7 @@ export function createLeaderMirror(deps: LeaderMirrorDeps) {
     },
     stop: rounds.stop,
     catchUp,
-    /** This node's state. If another node leads, it has that one's figures of the last round. */
+    /** This node's state. If another node leads, it has that leader's figures of the last round. */
     state: (): MirrorState => {
       const own = mirror.state();
       return own.state === 'following' ? { ...own, ...backlog } : own;

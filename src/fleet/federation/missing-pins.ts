@@ -39,7 +39,7 @@ export interface MissingPinsDeps {
 export interface MissingRound {
   /** The number of our pins. */
   readonly total: number;
-  /** How many pins that it once had ipfs-cluster may lack, also outside of this round. */
+  /** How many formerly listed pins ipfs-cluster may lack, also outside of this round. */
   readonly absent: number;
   /** Asks the service for the pin's entries, because its list may be old or short. */
   readonly isAbsent: (known: SharedPin) => Promise<boolean>;

@@ -25,7 +25,7 @@ export interface PeerPinsetsDeps {
 export interface PeerAnswers {
   /** The pins that no answering peer has. None, unless most peers answer, the own one counted. */
   readonly lacking: ReadonlySet<CidText>;
-  /** The same for any number of answers, if only the peers of unlinked members are silent. */
+  /** Like `lacking`, for any number of answers, if only unlinked members' peers are silent. */
   readonly lackingInReach: ReadonlySet<CidText>;
   /** The pins whose entry an answering peer has listed before. */
   readonly unpinned: ReadonlySet<CidText>;

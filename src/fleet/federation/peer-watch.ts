@@ -78,7 +78,7 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     return [{ code: 'cut-off', text: `${where} has no connection to ${whom}` }];
   }
 
-  /** Counts that differ while both stand still are not a change on its way. */
+  /** Counts that differ while neither changes are not explained by a change in transit. */
   function behind({ type, finding }: DaemonView, leader: FederationPeer | undefined): Problem[] {
     const own = finding?.facts.pins_count ?? finding?.facts.pin_count;
     const health = leader && deps.health?.()?.of(leader.node);

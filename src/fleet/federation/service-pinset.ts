@@ -12,7 +12,7 @@ import { isPlaceholder } from './reallocate.ts';
 const placeholdersMax = 64;
 
 export interface ServicePinset {
-  /** What interrupted moves have left. These count as no pins. */
+  /** The placeholders that interrupted moves have left. They don't count as pins. */
   readonly placeholders: readonly string[];
   size(): number;
   get(cid: string): ClusterAllocation | undefined;

@@ -9,7 +9,7 @@ import { type TheirPin, writtenAtMsOf } from '../../replication/adoption/their-p
 
 /** How long an entry is remembered after the last list that had it. */
 const keptMs: Ms = 86_400_000;
-/** So many rows are checked for their age, this often. */
+/** The most rows that one sweep checks for their age, and the time between sweeps. */
 const sweptMax = 5000;
 const sweepsApartMs: Ms = 60_000;
 

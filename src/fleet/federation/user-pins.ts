@@ -16,7 +16,7 @@ const catchUpMs: Ms = 60_000;
 /** A pin that appears within this time after the leader announced it is ipfs-cluster's. */
 const announcedMsMax: Ms = 60_000;
 const announcedMax = 10_000;
-/** So many of the users' pins are looked up between two listings, at a time. */
+/** The number of users' pins that are looked up at a time, between two listings. */
 const sampledMax = 50;
 
 export interface PinSources {

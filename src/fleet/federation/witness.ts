@@ -42,7 +42,7 @@ export interface WitnessDeps {
 export interface PassEffort {
   /** The rows whose version it has read. */
   readonly examined: number;
-  /** Those of them that it has compared with the service in vain. */
+  /** The examined rows that the service does not list. */
   readonly unlisted: number;
 }
 

@@ -29,7 +29,7 @@ export interface ChainWatch {
   look(): Promise<void>;
   /** null unless the node runs and has told its head. */
   report(): ChainReport | null;
-  /** The last one that the node has told, also while it is down. */
+  /** The last genesis that the node has reported, also while it is down. */
   genesis(): string | null;
   /** Whether the report's state takes the other members' chains into account. */
   isCompared(): boolean;

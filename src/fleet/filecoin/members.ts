@@ -26,9 +26,9 @@ export interface ChainMember extends ChainReport {
 }
 
 export interface ChainMembers {
-  /** Those whose agent has not failed or left. The members of this node's zone come first. */
+  /** The members whose agent has not failed or left. Those of this node's zone come first. */
   reachable(): Pick<ChainMember, 'peer' | 'name'>[];
-  /** Those of them whose node answers. */
+  /** The reachable members whose Filecoin node answers. */
   all(): ChainMember[];
   /** Whether no other member's node serves. Asks them, since their reports may be seconds old. */
   isLastServing(genesis: string | null): Promise<boolean>;

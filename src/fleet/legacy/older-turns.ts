@@ -48,7 +48,7 @@ export function serveOlderTurns(node: Pick<Node, 'peers' | 'replica'>, deps: Old
     guest = null;
   }
 
-  /** The request names no daemon. One that has begun under another leader is down already. */
+  /** The request names no daemon. In a turn that began under another leader, it is down already. */
   function grant(peer: PeerId, hasBegun: boolean): Promise<boolean> {
     const holdsCopies = deps.kuboIsStore && !hasBegun;
     const facts = { holdsCopies, unknownCopies: deps.unknownCopies(), waitedMs: waitedMsOf(peer) };

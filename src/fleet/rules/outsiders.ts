@@ -16,7 +16,7 @@ export interface KeyFacts {
 /** The names of the forgotten and revoked machines, by what they know. */
 export interface KeyHolders {
   readonly ofKey: readonly string[];
-  /** They know ipfs-cluster's secret, but not the network key. */
+  /** The machines that know ipfs-cluster's secret, but not the network key. */
   readonly ofSecret: readonly string[];
   readonly shutOut: readonly string[];
 }

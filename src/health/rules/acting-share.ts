@@ -7,7 +7,7 @@ import type { Finding } from './score.ts';
 /** The monitor takes one sample a second. */
 const samplesMax = 60;
 const samplesMin = 30;
-/** So many good samples in a row end the finding, whatever came before. */
+/** This many good samples in a row end the finding, whatever came before. */
 const recoveredAfter = 10;
 const shareMin = 0.5;
 

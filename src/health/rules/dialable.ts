@@ -14,7 +14,7 @@ export interface DialBack {
 export interface Dialable {
   /** null: not known yet. */
   readonly dialable: boolean | null;
-  /** Who tried and did not reach it. */
+  /** The members that tried to dial this node, and failed. */
   readonly notBy: readonly PeerId[];
 }
 

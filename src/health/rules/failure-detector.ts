@@ -330,7 +330,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     acquit(member);
   }
 
-  /** The member runs. If nobody opens its link again, the lack of that says nothing any more. */
+  /** The member runs. A missing link that no node reopens is then no sign of a failure. */
   function noteRunning(peer: PeerId, member: Member, nowMs: Ms): void {
     member.newsMs = nowMs;
     if (member.wasLinked && !member.linked) member.wasLinked = options.keepsLink?.(peer) ?? true;

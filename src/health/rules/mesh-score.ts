@@ -7,7 +7,7 @@ import { listOf, plural } from '../../base/words.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
 const roundTripMsMax: Ms = 500;
-/** However many members there are, somebody's record arrives every few seconds. */
+/** However many members there are, some record arrives every few seconds. */
 const gossipSilentMs: Ms = 60_000;
 const connectedShareMin = 0.5;
 

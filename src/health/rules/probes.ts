@@ -57,7 +57,7 @@ export interface Probes {
   overdue(nowMs: Ms): Verdict[];
   /** Starts due probes. The lists are lazy because this runs for every received record. */
   start(input: {
-    /** Whom the regular round may probe. */
+    /** The peers that the regular round may probe. */
     readonly quiet: () => readonly PeerId[];
     readonly targetOf: (peer: PeerId) => Target | null;
     readonly helpers: () => readonly PeerId[];

@@ -25,7 +25,7 @@ export interface Member {
   sparedSinceMs: Ms | null;
   /** It has failed, and published no record since. A new accusation may be about that failure. */
   owesRecord: boolean;
-  /** Only a record above this clears it: one may have been on its way when it died. */
+  /** Only a later record clears the member, since one may have been in transit when it died. */
   clearedAbove: number;
   /**
    * When this node publishes its accusation, unless enough others have; null if none is pending.

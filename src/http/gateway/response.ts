@@ -23,7 +23,7 @@ export interface Mount {
   /** It is served on the API's port, and not by the public gateway. */
   readonly isOnApi?: boolean;
   readonly cacheControl: string;
-  /** That of generated pages, which a later release may write differently. */
+  /** The cache control of generated pages, which a later release may write differently. */
   readonly pageCacheControl: string;
   /**
    * Set on the HTTP port, whose clients rely on the answers of release 0.2: `Accept` is never
@@ -41,7 +41,7 @@ export interface Mount {
 /** What applies to a request for a page or a file at a site's own origin. */
 export interface Site {
   readonly redirects: readonly Redirect[];
-  /** Those of this path. */
+  /** The site's headers for this path. */
   readonly headers: SiteHeaders;
   readonly compressor: Compressor;
 }

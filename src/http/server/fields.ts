@@ -13,7 +13,7 @@ import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pins/
 
 export const timeoutMsMax = 60_000;
 
-/** The text for what is no whole number at all; sizes have their own. */
+/** The error text for a value that is no whole number at all; sizes have their own. */
 export const noNumber = ({ code }: { readonly code?: string | undefined }): string | undefined =>
   code === 'invalid_type' ? 'It takes a whole number' : undefined;
 
@@ -50,7 +50,7 @@ export const askedNode = z
   .optional()
   .describe('The member to ask; by default this one');
 
-/** What a route with `node` may answer besides. */
+/** The further answers of a route that takes `node`. */
 export const relayRefusals = {
   403: { description: "This node's role does not allow that on another `node`" },
   404: { description: 'No such `node`' },

@@ -40,7 +40,7 @@ const linksMax = 1024;
 /** A pipe buffers at most this much, however long its body is. */
 const pipeBytesMax = 4 * mebibyte;
 const listedEntryBytes = 1024;
-/** So one listing of any size fits, and a second one as large does not. */
+/** One listing of any size fits into this, and a second one as large does not. */
 const listingBytesMax = 176 * mebibyte;
 const stalledMs: Ms = 30_000;
 const roomEveryMs: Ms = 50;
@@ -101,7 +101,7 @@ const byResponse = new WeakMap<ServerResponse, Reader>();
 export const readerOf = (response: ServerResponse): Reader =>
   present(byResponse.get(response), 'the reader of a response');
 
-/** What a reader takes of a limit. */
+/** How much of a limit a reader uses. */
 type Use = (reader: Admitted) => number;
 
 /**

@@ -8,7 +8,7 @@ import type { Route } from './route.ts';
 /** Content, pins, names, shares, locks and the shared index. */
 const content =
   /^\/(v1\/(content|pins|names|public|shares|locks|index|indexing|kubo\/pins)|pinning\/pins)(\/|$)/;
-/** Whoever has it controls the IPNS name for good. */
+/** The holder of this key controls the IPNS name for good. */
 const nameKey = '/v1/names/{name}/key';
 /** Listings of keys and join tokens. They hold no secret, but only operators need them. */
 const keys = /^\/v1\/(tokens|authority|network-keys)(\/|$)/;

@@ -18,7 +18,7 @@ interface EntryRead {
 }
 
 interface Wait {
-  /** What the caller knows already; 0: there is no entry. */
+  /** The version that the caller already knows; 0 if it knows of no entry. */
   readonly unlessVersion: LogIndex;
   readonly waitMs: Ms;
 }

@@ -57,7 +57,7 @@ export function cipherInline(stream: SocketStream, { inbound, outbound }: Cipher
     data.consume(data.byteLength);
     data.append(bytes);
     const result = write(data);
-    // The stream would send what is left over again, under what comes next of the cipher.
+    // The stream would send any rest again, encrypted a second time.
     assert(result.sentBytes === bytes.length, 'a socket takes a single piece whole');
     return result;
   };

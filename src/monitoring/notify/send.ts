@@ -65,7 +65,7 @@ export async function sendNotification(
   }
 }
 
-/** Somebody waits for the answer. */
+/** A user waits for the answer. */
 const trialMsMax: Ms = 10_000;
 
 const nameOf = ({ name, url }: ReceiverConfig): string => name ?? new URL(url).host;

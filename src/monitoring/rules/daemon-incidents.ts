@@ -11,7 +11,7 @@ import { workRemedies } from './daemon-work.ts';
 import { run, textOf } from './incident-text.ts';
 import { alertOf, type Incident, type MemberSituation, type Situation } from './situation.ts';
 
-/** Each try of a daemon that keeps crashing is a start. Its alert lasts through those. */
+/** A daemon in a crash loop is `starting` during each try. Its alert lasts through the tries. */
 function daemonsOf(situation: Situation, member: MemberSituation): HealthGossip['daemons'] {
   const { detail = '' } = alertOf(situation, 'daemon-down', member.name) ?? {};
   return (member.record?.daemons ?? []).map((daemon) => {

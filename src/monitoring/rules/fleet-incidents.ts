@@ -10,7 +10,7 @@ type Incident = Answer<'Incident'>;
 /** The names of the forgotten and revoked machines, by what they know. */
 export interface Exposure {
   readonly ofKey: readonly string[];
-  /** They know ipfs-cluster's secret, but not the network key. */
+  /** The machines that know ipfs-cluster's secret, but not the network key. */
   readonly ofSecret: readonly string[];
   readonly shutOut: readonly string[];
   /** The fingerprint of the network key that this node sends. */

@@ -186,7 +186,7 @@ export function memberAlarms({ members, strays, self, degradedReason }: Situatio
   return [...alarms, ...strays.map((name) => critical('stray', name, strayText(name)))];
 }
 
-/** What an operator has asked for, and may have forgotten. */
+/** Reports a pause or a drain that an operator has asked for, and may have forgotten. */
 export function maintenance(situation: Situation): Incident[] {
   const { pause, members } = situation;
   const where = whereToRun(situation);

@@ -120,7 +120,7 @@ export function createLiveConfig(own: Config): LiveConfig {
         const shared = key in values ? schemaAt(key)?.safeParse(values[key]).data : undefined;
         set(key, shared ?? section[name]);
       }
-      // The bound that this node sets itself moves the other one.
+      // If min exceeds max, the bound that this node sets itself wins, and the other one follows.
       const { min, max } = config.replication;
       if (min <= max) return;
       if ('replication.max' in own.origins) set('replication.min', max);

@@ -19,7 +19,7 @@ const pulseBytes = 16 * 1024;
 export interface DiskPulse {
   /** Called every second. */
   tick(): void;
-  /** What the disk does instead of completing a write, as a predicate; null if it works. */
+  /** How the disk fails to complete a write, as a sentence's predicate; null if it works. */
   trouble(): string | null;
   /** Does not wait for a write, which may hang for ever. */
   stop(): void;

@@ -211,7 +211,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
           addresses: all.slice(0, contentAddressesMax),
           // Every release speaks bitswap, so a false claim of TLS cannot cut a host off.
           tls: content.tls && (known === undefined || known.tls),
-          // Nor can a false claim that it holds nothing, or that it needs no callers.
+          // A false claim that it holds nothing, or needs no callers, can't cut a host off either.
           onDemand: content.onDemand && (known === undefined || known.onDemand),
           callers: content.callers?.concat(known?.callers ?? []) ?? known?.callers,
         });

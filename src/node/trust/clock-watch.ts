@@ -62,7 +62,7 @@ export interface ClockWatch {
 export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
   const { clock, mesh, directory, trust } = deps;
   let readings = new Map<PeerId, Ms>();
-  /** By peer, the difference in its gossip when it was last asked. It needs no second question. */
+  /** By peer, the clock difference in its gossip at the last question, which is not repeated. */
   let explained = new Map<PeerId, Ms>();
   let wasMisdated = false;
   let onMisdated = (): void => undefined;

@@ -51,7 +51,7 @@ export interface Joined {
   readonly rank: number;
   readonly clusterId: ClusterId;
   readonly peerId: PeerId;
-  /** That of the master who admitted this node. */
+  /** The set-up of the master that admitted this node. */
   readonly setup: Enrolled['setup'];
 }
 

@@ -32,7 +32,7 @@ export interface RecoveryDeps extends BackupDeps {
     'self' | 'mesh' | 'replica' | 'stores' | 'directory' | 'member' | 'certificate' | 'greet'
   >;
   readonly view: () => { whyMute(peer: PeerId): string | null };
-  /** Null where nobody could start the agent again. */
+  /** null if nothing could start the agent again. */
   readonly onNewEpoch: ((order: EpochOrder) => void) | null;
 }
 

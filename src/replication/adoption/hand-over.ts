@@ -72,7 +72,7 @@ async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Res
       results.push('waiting');
       continue;
     }
-    // Ours takes the CID as users know it. The pin that it had protects the blocks meanwhile.
+    // Our pin takes the CID as users know it. Our earlier pin protects the blocks meanwhile.
     const takesPlace = own !== null && !entry.direct && results.length === 0;
     if (takesPlace) await addPin(kubo, entry.cid, { name: own.name, direct: false }, signal);
     await removePin(kubo, takesPlace ? own.cid : entry.cid, signal);

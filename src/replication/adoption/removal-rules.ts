@@ -44,7 +44,7 @@ export const isNewer = ({ pin, rowVersion }: SharedPin): boolean =>
 export const entryVersionOf = ({ row, rowVersion }: SharedPin): LogIndex =>
   row?.pinVersion ?? rowVersion;
 
-/** If not, the pin was made or changed here since, and the unpin of that entry must not end it. */
+/** False if the pin was made or changed here since. That entry's unpin must then not end it. */
 export const hasLatestEntry = (known: SharedPin): boolean =>
   known.pin !== null && known.pin.version <= entryVersionOf(known);
 
@@ -111,7 +111,7 @@ export const covers = ({ index, exceptions }: ListedMark, pin: RecordedPin): boo
 export interface Absence {
   /** Most peers have answered, and none of them has an entry. */
   readonly isEverywhere: boolean;
-  /** The same, or too few members are linked for that, and none of their peers has an entry. */
+  /** Like `isEverywhere`, or too few members are linked, and none of their peers has an entry. */
   readonly isEverywhereInReach: boolean;
   /** On some member, the process that lacks the pin now has listed the row's entry before. */
   readonly wasListed: boolean;

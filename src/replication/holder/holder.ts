@@ -33,7 +33,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   const context: HolderContext = { ...view, ...options, runtime, query: catalogQueryOf(runtime) };
   /** When the node last stopped vouching; null while it vouches. */
   let unvouchedSinceMs: Ms | null = null;
-  /** When the work that ends that last advanced; null if it has not. */
+  /** When the work that lets the node vouch again last advanced; null if it has not. */
   let advancedMs: Ms | null = null;
 
   const added = createAddedCopies(options.limits.unsettledAdds);

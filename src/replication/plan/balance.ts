@@ -16,9 +16,9 @@ import type { PinCopies } from './pin-copies.ts';
 /** Two nodes are uneven if their fills differ by a tenth of the mean fill, or by three points. */
 export const gapShare = 0.1;
 export const gapMax = 0.03;
-/** Once copies move, they go on to this part of that gap, so that the next add starts nothing. */
+/** Once copies move, they go on until this share of the gap is left, so an add starts nothing. */
 const closeShare = 1 / 4;
-/** Less than this many average copies are not worth moving, unless they are this many bytes. */
+/** Fewer average copies than this are not worth moving, unless they reach `worthBytesMax`. */
 const copiesMin = 2;
 export const worthBytesMax = 2 ** 30;
 /** Up to this many moves cost little, however small the copies are. */

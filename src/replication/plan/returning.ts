@@ -32,7 +32,7 @@ export function returnOf(
     const givers = holders.filter(
       (from) => fillOf(from) > fillOf(to) && mayMove(pin.on, holders, { from, to }),
     );
-    // Reports show a move only much later, so always taking the fullest would empty that one.
+    // Reports show a move much later, so always choosing the fullest node would empty it.
     const from = givers[pin.cid.charCodeAt(pin.cid.length - 2) % givers.length];
     if (from !== undefined) return { from: from.peer, to: to.peer };
   }

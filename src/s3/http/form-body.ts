@@ -14,7 +14,7 @@ const fieldsMsMax: Ms = 20_000;
 export const framingBytesMax = 64 * 1024;
 
 export interface FormBody {
-  /** Those after the file are ignored, as on AWS. */
+  /** The fields before the file. Later fields are ignored, as on AWS. */
   readonly fields: Fields;
   readonly fileName: string;
   /** It fails at its end unless the whole form has arrived. */

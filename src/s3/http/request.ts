@@ -17,7 +17,7 @@ export interface S3Request {
   /** Empty for a request to a bucket. */
   readonly key: string;
   readonly query: URLSearchParams;
-  /** With those that a presigned URL has in its query. */
+  /** Includes the headers that a presigned URL has in its query. */
   readonly headers: ReadonlyMap<string, string>;
 }
 

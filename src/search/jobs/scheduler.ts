@@ -89,7 +89,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
       const asked = await Promise.allSettled(deps.candidates().map(ask));
       const found = asked.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
       answers = { atMs: performance.now(), indexers: found };
-      // What such a node does now has to be done again after its upgrade.
+      // The work of an outdated node has to be done again after its upgrade.
       if (!found.every(isCurrent) || (outdated?.packs && !found.every(packs))) outdated = null;
     }
     return answers.indexers;

@@ -22,7 +22,7 @@ interface Page {
 }
 
 const limit = 400;
-/** So few pins are queued at a time that new content does not wait behind them. */
+/** Few pins are queued at a time, so that new content does not wait behind them. */
 export const queuedMax = 20;
 
 /** `packs`: results are stored in packs by now. */

@@ -9,7 +9,7 @@ export const nodeOf = (cid: CidText, path: string): string =>
 /** `Qm…`, or version 1 in base32. */
 export const cidPattern = /\b(?:Qm[1-9A-HJ-NP-Za-km-z]{44}|ba[a-z2-7]{50,120})\b/;
 
-/** The CID as pins are listed, or null if the text is none. */
+/** The CID in the form in which pins are listed, or null if the text is no CID. */
 function canonical(text: string): CidText | null {
   try {
     return CID.parse(text).toV1().toString();

@@ -52,7 +52,7 @@ function finish(world: World, { underWay }: AuthorityActs): void {
     broken(world, 'unfinished', present(underWay(), 'an act'));
 }
 
-/** Nobody is refused for a moment, however many certificates run out. */
+/** No member is refused even briefly, however many certificates expire. */
 function renewedInTime(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes }) => {
     const untilMs = world.queue.nowMs() + 2 * lifeMs;

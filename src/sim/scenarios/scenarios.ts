@@ -61,7 +61,7 @@ function restartedVoter(seed: number, leaseMsLongest: Ms): boolean {
   });
 }
 
-/** A candidate asks for what it lacks; before the answer comes it follows somebody. */
+/** A candidate fetches the entries that it lacks, and follows a leader before the answer. */
 function lateFetch(seed: number): boolean {
   const voted = { hardState: { term: 2 } };
   const cast = [...masters(2, voted), { ...present(masters(3)[2], 'the third'), terms: [1, 2] }];

@@ -26,7 +26,7 @@ export interface ObjectFacts {
   readonly bytes: number;
   readonly modifiedAtMs: Ms;
   readonly info: ObjectInfo;
-  /** Those of the file that it replaces, if that keeps its mode and its exact mtime. */
+  /** The attributes of the replaced file, if the object keeps its mode and its exact mtime. */
   readonly attributes?: Attributes | undefined;
 }
 

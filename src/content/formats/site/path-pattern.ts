@@ -32,7 +32,7 @@ export function sitePathOf(sent: string): SitePath {
   return { sent, decoded: percentDecoded(sent), segments };
 }
 
-/** The pattern, or the reason why this text is none. */
+/** The pattern, or the reason why this text is not a pattern. */
 export function patternOf(text: string): PathPattern | string {
   if (/^(https?:)?\/\/[^/]/i.test(text)) return 'it names a host, and only paths are matched';
   if (!text.startsWith('/')) return 'a path begins with /';

@@ -51,7 +51,7 @@ export interface FolderBlock {
 
 const fanout = 256;
 const murmurCode = 0x22n;
-/** What a decoded link takes in memory. */
+/** The memory that a decoded link takes. */
 const bytesPerLink = 200;
 
 /** Decoded blocks, which the next edit of a large folder will want again. About 15 MB. */

@@ -83,7 +83,7 @@ export async function markFolder(
   return { root: await withEntry(blocks, root, names, marked), hasLoss };
 }
 
-/** Deleting what is not there changes nothing, and is no error. */
+/** Deleting a missing object changes nothing, and is no error. */
 export async function deleteObject(
   blocks: FolderBlocks,
   root: Draft,

@@ -336,7 +336,7 @@ export function openBlockRows(dir: string): BlockRows {
   } catch (thrown) {
     if (failure === null) throw thrown;
   }
-  // Nobody has used a file that was set aside here, so a new one can take its place at once.
+  // A file that was just set aside has not been used, so a new one can replace it at once.
   if (findDamage() !== null && existsSync(dirname(path))) throw systemError('EIO', `${failure}`);
   failure = null;
   leastFileBytes = 0;

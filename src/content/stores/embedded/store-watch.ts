@@ -21,7 +21,7 @@ const placesMax = 1000;
 export interface StoreWatch {
   /** Throws `unavailable` once the store on the disk is not the one that is open. */
   check(): void;
-  /** The same without a look at any block, cheap enough for every add. */
+  /** Like `check`, but reads no block, and so is cheap enough for every add. */
   checkOpenFiles(): void;
   close(): void;
 }

@@ -70,7 +70,7 @@ export function createDhtTable(libp2p: Libp2p, { dir, bootstrap }: NetworkSettin
       const position = positionOf(remotePeer.toMultihash().bytes);
       const peer = { id: `${remotePeer}`, position, addresses: [withoutPeerId(`${remoteAddr}`)] };
       peers.push(peer);
-      // One that connects too late for this walk serves the next.
+      // A peer that connects too late for this walk serves the next walk.
       known.set(peer.id, peer);
     }
     const dials = [...new Set([...bootstrap, ...savedPeers(file, bootstrap)])].map(dial);

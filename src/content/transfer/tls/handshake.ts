@@ -116,7 +116,7 @@ export async function secureOutbound(
   return exchangeHellos(deps, { socket, psk, role: 'dialler', isLeg });
 }
 
-/** Likewise. */
+/** Rejects if the handshake fails or `raw` is destroyed. The caller then destroys `raw`. */
 export async function secureInbound(deps: HandshakeDeps, raw: Socket): Promise<Secured> {
   let psk: Buffer | undefined;
   // Without a certificate, this server completes a handshake only with a key that it knows.

@@ -70,7 +70,7 @@ export function createTlsTransport(
     linkFrom: (peer) => linkOf(peer, 'accepted') ?? linkOf(peer, 'dialled'),
   });
 
-  /** One that has only dialled this host may be behind NAT. */
+  /** A peer that has only dialled this host, and was never dialled, may be behind NAT. */
   function hubsOf(type: Origin['type']): Link[] {
     const mayServe = (peer: string): boolean =>
       type === 'dialled' || (linkOf(peer, 'dialled') === null && addressesOf(peer).length > 0);

@@ -153,7 +153,7 @@ const isCutExport = (copy: SnapshotCopy | null): boolean =>
 const failAndDelete = (state: FetchState, why: string): FetchStep =>
   afresh(go({ ...state, copy: null }, { type: 'fail', why }));
 
-/** What has been fetched stays for the next order. */
+/** The fetched bytes stay for the next order. */
 const fail = (state: FetchState, why: string): FetchStep =>
   isCutExport(state.copy) ? failAndDelete(state, why) : go(state, { type: 'fail', why });
 

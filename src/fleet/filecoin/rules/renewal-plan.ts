@@ -19,7 +19,7 @@ export interface RenewalPlan {
   /** No source is named or configured, so any member's verified file is as good as an export. */
   readonly takesAny: boolean;
   readonly force: boolean;
-  /** The order needed its force for that, so it may not mean to waive a check too. */
+  /** The order needed `force` for this, so its force may not be meant to waive a check too. */
   readonly isLastSynced: boolean;
   readonly discardOld: boolean;
   /** The file stays afterwards, for the next member of a round. */

@@ -25,7 +25,7 @@ const isObject = (value: unknown): value is Json =>
 
 const secretNames = /secret|private_key|password|basic_auth_credentials|token|api_key/i;
 
-/** The same without what must not be seen. */
+/** A copy of the value without its secrets. */
 export function withoutSecrets(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutSecrets);
   if (typeof value === 'string') return hideCredentials(value);

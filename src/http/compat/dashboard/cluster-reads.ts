@@ -17,7 +17,7 @@ const pinsSilentMsMax: Ms = 45_000;
 /** Each line repeats kubo's addresses, so this is about 100,000 pins. */
 const pinsBytesMax = 256 * 1024 * 1024;
 export const pinsPageMax = 10_000;
-/** A read takes 50 ms at most, this and what it costs itself. */
+/** A read takes at most 50 ms: this wait, and its own work. */
 const waitMsMax: Ms = 35;
 
 export const which = z.enum(['service', 'follow']);
