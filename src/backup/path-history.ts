@@ -1,7 +1,7 @@
 /** Tells in which snapshots a name, or a path in it, has changed. */
 import { cidText, parseCid } from '../content/formats/cid-text.ts';
 import { lookUp } from './restorable.ts';
-import { covers, namesAt, type Scope } from './saved-states.ts';
+import { covers, namesAt, type SnapshotRange } from './saved-states.ts';
 import type { Snapshot } from './snapshots.ts';
 import type { Contents } from './stored-dags.ts';
 
@@ -15,7 +15,7 @@ export interface PathChange {
 /** Oldest first. A snapshot that was limited to other names tells nothing. */
 export async function changesOfPath(
   contents: Contents,
-  scope: Scope,
+  scope: SnapshotRange,
   { name, path }: { readonly name: string; readonly path: readonly string[] },
 ): Promise<PathChange[]> {
   async function stateAt(snapshot: Snapshot) {

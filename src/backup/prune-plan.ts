@@ -12,7 +12,7 @@ import { type History, readManifest, unreadNewer } from './history.ts';
 import { currentOf, type Generation } from './layout.ts';
 import { nullIfLost } from './repository.ts';
 import { ageOfAbandoned, agesOf } from './retention.ts';
-import { covers, namesOf, type Scope, scopeOfAll } from './saved-states.ts';
+import { covers, namesOf, rangeOfAll, type SnapshotRange } from './saved-states.ts';
 import { shortfallsOf } from './shortfalls.ts';
 import { readList, readWholeList, type SnapshotRef } from './snapshot-files.ts';
 import { isFull, type Listed, liveAmong, type Snapshot } from './snapshots.ts';
@@ -50,7 +50,7 @@ type Deletions = Omit<PrunePlan, 'hasClockJump' | 'leftovers'>;
 /** Why a snapshot stays, whatever its age. */
 type Reasons = Map<Snapshot | undefined, string>;
 
-async function neededFor(contents: Contents, scope: Scope): Promise<Reasons> {
+async function neededFor(contents: Contents, scope: SnapshotRange): Promise<Reasons> {
   const { snapshots } = scope;
   const reasons: Reasons = new Map();
   for (const { name } of await namesOf(readWholeList(contents, snapshots[0])))
@@ -100,7 +100,7 @@ async function renewalOf(
 }
 
 interface Expiry {
-  readonly scope: Scope;
+  readonly scope: SnapshotRange;
   readonly current: Generation;
   readonly expired: readonly Snapshot[];
   /** The generations that may be deleted once they have no snapshot. */
@@ -204,7 +204,7 @@ const nothing = { snapshots: [], generations: [], kept: [], namesLost: [], renew
 export async function planPrune(history: History, options: PruneOptions): Promise<PrunePlan> {
   const { repository, snapshots, unread } = history;
   const { keepForMs, nowMs } = options;
-  const scope = scopeOfAll(history);
+  const scope = rangeOfAll(history);
   const current = currentOf(repository.generations);
   const leftovers = repository.generations.flatMap((generation) =>
     generation.halfPruned.map((id) => ({ generation, manifest: { id } })),

@@ -20,7 +20,7 @@ import { findEntry, leadsToShard } from '../content/formats/tree-edit/folders.ts
 import type { WrittenLink } from '../content/formats/usual-links.ts';
 import { nullIfLost } from './repository.ts';
 import type { Listed, Snapshot } from './snapshots.ts';
-import type { MadeBlocks, StoredDags } from './stored-dags.ts';
+import type { RewrittenBlocks, StoredDags } from './stored-dags.ts';
 
 /** The state of a name or a pin at some time. */
 export interface State {
@@ -53,7 +53,7 @@ export interface Restorable {
   readonly skipped: readonly State[];
   readonly losses: readonly Loss[];
   /** The folder blocks that were rewritten to replace or omit the lost paths. */
-  readonly made: MadeBlocks;
+  readonly rewrittenBlocks: RewrittenBlocks;
   /** The newest state that needs no repair. */
   readonly lastWhole: State | null;
 }
@@ -219,7 +219,7 @@ export async function restorable(
     found: left && { state: left.state, root: left.cid },
     skipped: left === null ? tried : tried.slice(0, tried.indexOf(left.state)),
     losses: repair.losses,
-    made: repair.folders.written,
+    rewrittenBlocks: repair.folders.written,
     lastWhole,
   };
 }

@@ -9,17 +9,20 @@ import { type Listed, type ListedName, liveAmong, type Snapshot } from './snapsh
 import type { Contents } from './stored-dags.ts';
 
 /** The snapshots that a command may take from. */
-export interface Scope {
+export interface SnapshotRange {
   /** Newest first. The first one says what exists. */
   readonly snapshots: readonly [Snapshot, ...Snapshot[]];
   /** Lost content must not be replaced with an older version. */
   readonly isExact: boolean;
 }
 
-export const exactly = (snapshot: Snapshot): Scope => ({ snapshots: [snapshot], isExact: true });
+export const rangeOfOne = (snapshot: Snapshot): SnapshotRange => ({
+  snapshots: [snapshot],
+  isExact: true,
+});
 
 /** Leaves out the abandoned snapshots. null if there is no other. */
-export function scopeOfAll({ snapshots }: Pick<Contents, 'snapshots'>): Scope | null {
+export function rangeOfAll({ snapshots }: Pick<Contents, 'snapshots'>): SnapshotRange | null {
   const [newest, ...older] = liveAmong(snapshots);
   return newest === undefined ? null : { snapshots: [newest, ...older], isExact: false };
 }
@@ -40,7 +43,7 @@ export async function namesOf(list: AsyncIterable<Listed>): Promise<ListedName[]
 /** null if both the list and the catalog of an older snapshot are lost. */
 export async function namesAt(
   contents: Contents,
-  scope: Scope,
+  scope: SnapshotRange,
   snapshot: Snapshot,
 ): Promise<ListedName[] | null> {
   if (snapshot !== scope.snapshots[0])
@@ -74,7 +77,7 @@ function addStates(
 /** The distinct states of each name, newest first. */
 export async function statesOfNames(
   contents: Contents,
-  scope: Scope,
+  scope: SnapshotRange,
   names: readonly string[],
 ): Promise<Map<string, State[]>> {
   // A name has one map of states for each time that it was made.
@@ -101,7 +104,7 @@ export async function statesOfNames(
 /** A CID has one state, or none. One that is no pin may still be a file or folder inside one. */
 export async function statesOfCid(
   contents: Contents,
-  { snapshots }: Scope,
+  { snapshots }: SnapshotRange,
   text: string,
 ): Promise<State[]> {
   const state = { cid: parseCid(text, 'cid'), isCurrent: true, wasSaved: true };
@@ -124,7 +127,7 @@ export async function statesOfCid(
  */
 export async function cidsOfPinName(
   contents: Contents,
-  { snapshots }: Scope,
+  { snapshots }: SnapshotRange,
   name: string,
 ): Promise<string[]> {
   for (const snapshot of snapshots) {

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid';
 import { wantedCid } from '../content/formats/cid-text.ts';
 import { isPackPin } from '../wire/pin-kind.ts';
 import { type Restorable, restorable } from './restorable.ts';
-import { covers, type Scope, statesOfNames } from './saved-states.ts';
+import { covers, type SnapshotRange, statesOfNames } from './saved-states.ts';
 import { readList, readWholeList } from './snapshot-files.ts';
 import { type Listed, type ListedRoot, rootsOf, type Snapshot } from './snapshots.ts';
 import type { Contents } from './stored-dags.ts';
@@ -23,7 +23,7 @@ export interface BrokenPin extends ListedRoot {
   readonly cause: Cause;
 }
 
-export interface Shortfall extends Omit<Restorable, 'made'> {
+export interface Shortfall extends Omit<Restorable, 'rewrittenBlocks'> {
   /** `@NAME` or a CID, as `restore --only` takes it. */
   readonly what: string;
   readonly pin: BrokenPin;
@@ -73,7 +73,7 @@ export async function damagedIn(contents: Contents, snapshot: Snapshot): Promise
 /** Names come first. Search results are left out, since they are no user's content. */
 export async function shortfallsOfPins(
   contents: Contents,
-  scope: Scope,
+  scope: SnapshotRange,
   pins: readonly BrokenPin[],
 ): Promise<Shortfall[]> {
   const states = await statesOfNames(
@@ -97,14 +97,14 @@ export async function shortfallsOfPins(
     });
   const shortfalls: Shortfall[] = [];
   for (const { what, pin, own } of [...ofNames, ...ofPins]) {
-    const { made: _made, ...left } = await restorable(contents.dags, own);
+    const { rewrittenBlocks: _, ...left } = await restorable(contents.dags, own);
     shortfalls.push({ what, pin, ...left });
   }
   return shortfalls;
 }
 
 /** What a restore of the scope's first catalog lacks. */
-export async function shortfallsOf(contents: Contents, scope: Scope): Promise<Shortfall[]> {
+export async function shortfallsOf(contents: Contents, scope: SnapshotRange): Promise<Shortfall[]> {
   const [snapshot] = scope.snapshots;
   const damageCount = contents.dags.damageCount();
   const broken = await brokenIn(contents, snapshot, readWholeList(contents, snapshot));

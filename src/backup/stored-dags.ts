@@ -16,7 +16,7 @@ import { createStoredWalk, type DagState, type StoredWalk } from './stored-walk.
 import type { Workspace } from './workspace.ts';
 
 /** Folders that a restore has made around stored content. */
-export type MadeBlocks = ReadonlyMap<WalkKey, Uint8Array>;
+export type RewrittenBlocks = ReadonlyMap<WalkKey, Uint8Array>;
 
 /** The blocks of some roots. It lasts until the next selection is made. */
 export interface Selection {
@@ -36,7 +36,7 @@ export interface StoredDags extends Pick<StoredBlocks, 'damageCount' | 'blockByt
   wasWhole(root: CID): boolean;
   /** Throws `damaged`. */
   readonly load: BlockLoader;
-  select(roots: readonly CID[], made?: MadeBlocks): Promise<Selection>;
+  select(roots: readonly CID[], rewrittenBlocks?: RewrittenBlocks): Promise<Selection>;
 }
 
 /** A target that is open for reading. */
@@ -54,19 +54,19 @@ async function select(
   stored: StoredBlocks,
   walk: StoredWalk,
   roots: readonly CID[],
-  made: MadeBlocks,
+  rewrittenBlocks: RewrittenBlocks,
 ): Promise<Selection> {
   const tops = new Set(roots.flatMap(keysOf));
   const own: Block[] = [];
   for (const key of tops) {
-    const bytes = made.get(key);
+    const bytes = rewrittenBlocks.get(key);
     if (bytes === undefined) continue;
     const cid = cidOfWalkKey(key);
     own.push({ cid, bytes });
     for (const link of linksOf(cid, bytes)) tops.add(keyOfLink(link));
   }
   walk.clear();
-  await walk.add([...tops].filter((key) => !made.has(key)));
+  await walk.add([...tops].filter((key) => !rewrittenBlocks.has(key)));
   const packs = walk.packs();
   let isWhole = walk.isWhole();
 
@@ -114,7 +114,8 @@ function createStoredDags(
       if (bytes) return bytes;
       throw new AgentError('damaged', `block ${cid} is lost in ${repository.target.shown}`);
     },
-    select: (roots, made = new Map()) => select(stored, selected, roots, made),
+    select: (roots, rewrittenBlocks = new Map()) =>
+      select(stored, selected, roots, rewrittenBlocks),
   };
 }
 

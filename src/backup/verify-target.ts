@@ -22,7 +22,7 @@ import type { Generation, PackId } from './layout.ts';
 import { checkPack } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
 import { nullIfLost } from './repository.ts';
-import { scopeOfAll } from './saved-states.ts';
+import { rangeOfAll } from './saved-states.ts';
 import { damagedIn, isDamage, type Shortfall, shortfallsOf } from './shortfalls.ts';
 import { fetchCatalog, noteLoss } from './snapshot-files.ts';
 import type { PlacedSnapshot, Snapshot } from './snapshots.ts';
@@ -131,7 +131,7 @@ async function buildReport(
     const isIntact = pins.length === 0 && lostPartsOf(snapshot).length === 0;
     snapshots.push({ snapshot, isIntact, affected: { count: pins.length, first } });
   }
-  const scope = scopeOfAll(contents);
+  const scope = rangeOfAll(contents);
   const shortfalls = scope && (await shortfallsOf(contents, scope).catch(nullIfLost));
   const healable = [
     ...(await lostKeysOf(repository)).map(lostKeyText),

@@ -30,7 +30,7 @@ export interface Lineage {
   readonly branches: readonly Branch[];
 }
 
-export type Origin = 'own' | 'removed' | 'unknown';
+export type StateOrigin = 'own' | 'removed' | 'unknown';
 
 /** `versions` are newest first. */
 export function branchesOf(versions: readonly NameVersion[]): Branch[] {
@@ -60,7 +60,7 @@ export function lineageOf({ versions, settings }: NameRecord, fence: LogIndex): 
   };
 }
 
-export function originOf({ removedBelow, ownFrom }: Lineage, index: LogIndex): Origin {
+export function originOf({ removedBelow, ownFrom }: Lineage, index: LogIndex): StateOrigin {
   if (index < removedBelow) return 'removed';
   return index < ownFrom ? 'unknown' : 'own';
 }

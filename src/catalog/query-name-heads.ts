@@ -2,7 +2,13 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import { belongsToHolders, holdsGet } from './holds.ts';
-import { lineageOf, type NameState, type Origin, originOf, successorOf } from './name-lineage.ts';
+import {
+  lineageOf,
+  type NameState,
+  originOf,
+  type StateOrigin,
+  successorOf,
+} from './name-lineage.ts';
 import { allNames, type NameRecord, type NameVersion, namesGet, namesMax } from './names.ts';
 import { defineQuery } from './query.ts';
 import { fenceOf } from './query-edits.ts';
@@ -54,7 +60,7 @@ export const namesHeads = defineQuery(z.object({ names }), (db, args): NameHead[
 export interface Succession {
   /** The state's successor. */
   readonly head: NameHead;
-  readonly origin: Origin;
+  readonly origin: StateOrigin;
   /** Whether the state itself has a pin. */
   readonly isPinned: boolean;
   /** Whether it is held as a stranded state, which outlasts the name's versions. */

@@ -3,7 +3,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import { present } from '../base/assert.ts';
 import { type Holds, holdsGet } from './holds.ts';
-import { lineageOf, type Origin, originOf } from './name-lineage.ts';
+import { lineageOf, originOf, type StateOrigin } from './name-lineage.ts';
 import { type NameRecord, type NameVersion, namesGet } from './names.ts';
 import { defineQuery } from './query.ts';
 import { fenceOf } from './query-edits.ts';
@@ -19,7 +19,7 @@ export interface StrandedPin {
   readonly state: StrandedState;
   /** It has no pin if the user has discarded it. */
   readonly holds: Holds;
-  readonly origin: Origin;
+  readonly origin: StateOrigin;
   /** Whether the name has moved to it, and so keeps it as a version. */
   readonly isRestored: boolean;
   /** The last version of its own run; null if the name has released that. */
@@ -29,7 +29,7 @@ export interface StrandedPin {
 }
 
 /** A name that release 0.6 has recreated can't tell its own states from its predecessor's. */
-function originIn(db: DatabaseSync, record: NameRecord, state: StrandedState): Origin {
+function originIn(db: DatabaseSync, record: NameRecord, state: StrandedState): StateOrigin {
   const origin = originOf(lineageOf(record, fenceOf(db).leases), state.lostVersion);
   return origin === 'own' && !state.isOwn ? 'unknown' : origin;
 }

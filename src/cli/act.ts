@@ -8,7 +8,7 @@ import { degradedText } from './incident-text.ts';
 import type { Io } from './io.ts';
 import { durationMs } from './option-values.ts';
 import { clean } from './table.ts';
-import { fitted, wrapped } from './terminal.ts';
+import { wrapForTerminal, wrapText } from './terminal.ts';
 import { inTypedWords } from './typed-words.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
@@ -34,7 +34,8 @@ export function actFor(io: Io, exit: Run): Act {
             options,
             json,
             exit,
-            print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : fitted(text())),
+            print: (value, text) =>
+              to.out(json ? `${JSON.stringify(value)}\n` : wrapForTerminal(text())),
           });
         const everyMs = options.watch === true ? watchMsDefault : options.watch;
         const repeats = listings.test(command.name()) && typeof everyMs === 'number';
@@ -46,7 +47,7 @@ export function actFor(io: Io, exit: Run): Act {
         const code = reportError(thrown, io, json, (detail) => inTypedWords(command, detail));
         const wasRefused = code === exitCodes['no leader'] && thrown instanceof ClientError;
         const incident = wasRefused && !json && client && (await degradedText(client));
-        if (incident) io.err(wrapped(`${clean(incident)}\n`));
+        if (incident) io.err(wrapText(`${clean(incident)}\n`));
         exit(code);
       } finally {
         await client?.close();

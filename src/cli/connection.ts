@@ -19,12 +19,12 @@ import { isServiceLink } from '../node/config/as-typed.ts';
 import { recordedAgentCertificates, recordedAgentUrl } from '../node/datadir/agent-url.ts';
 import { expandHome, homeFolder } from '../system/home.ts';
 import { savedText } from '../system/saved-text.ts';
-import { explained } from './client/failure.ts';
+import { explainFailure } from './client/failure.ts';
 import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
-import { fitted, wrapped } from './terminal.ts';
+import { wrapForTerminal, wrapText } from './terminal.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';
 export const tokenFileName = 'http.token';
@@ -236,18 +236,18 @@ export function reportError(
   json: boolean,
   reword = (detail: string): string => detail,
 ): number {
-  const thrown = explained(error);
+  const thrown = explainFailure(error);
   const isExit = thrown instanceof ExitError;
   const exit = isExit ? exitCodes[thrown.exit] : exitCodeOf(asAgentError(thrown).code);
   const code = isExit ? thrown.exit.replaceAll(' ', '-') : asAgentError(thrown).code;
   const detail = `${messageOf(thrown)}${ownerText(thrown)}`;
   if (json) io.out(`${JSON.stringify({ ok: false, code, detail, exit })}\n`);
   const text = `bellwether: ${reword(detail).split('\n').map(clean).join('\n')}\n`;
-  io.err(io.watched ? wrapped(text) : text);
+  io.err(io.watched ? wrapText(text) : text);
   return exit;
 }
 
-export interface Outcome {
+export interface CommandOutcome {
   readonly value: object;
   readonly text: string;
   /** Whether the text has a format, whose lines must not be broken. */
@@ -263,11 +263,11 @@ export async function runAndReport(
   io: Io,
   exit: (code: number) => void,
   { json = false }: Pick<ConnectionOptions, 'json'>,
-  work: () => Promise<Outcome>,
+  work: () => Promise<CommandOutcome>,
 ): Promise<void> {
   try {
     const { value, text, isData, lacks = null, code = 'unavailable' } = await work();
-    const shown = isData ? text : fitted(text);
+    const shown = isData ? text : wrapForTerminal(text);
     const ending = lacks === null ? exitCodes.ok : exitCodeOf(code);
     const failure = { ok: false, code, detail: lacks, exit: ending };
     const head = lacks === null ? { ok: true } : failure;

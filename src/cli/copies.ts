@@ -7,7 +7,7 @@ import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { clean } from './table.ts';
-import { wrapped } from './terminal.ts';
+import { wrapText } from './terminal.ts';
 
 /** A machine whose `join` has just ended becomes a member within this time. */
 const joinGraceMs = 5000;
@@ -61,7 +61,7 @@ const warningOf = ({ text }: Shortage): string => `${text}; add a machine, or lo
 /** For a command that does not wait. */
 export async function warnOfTooFewNodes({ client, io }: Context, min: number): Promise<void> {
   const shortage = await shortageOf(client, min);
-  if (shortage !== null) io.err(wrapped(`bellwether: ${warningOf(shortage)}\n`));
+  if (shortage !== null) io.err(wrapText(`bellwether: ${warningOf(shortage)}\n`));
 }
 
 function tooFewNodes({ holders }: Shortage, { min }: Pin, target: string): ExitError {
@@ -90,7 +90,7 @@ function createShortageCheck(
   let told = '';
   function tell(text: string): void {
     const erase = io.watched ? '\r\x1b[K' : '';
-    if (text !== told) io.err(`${erase}${wrapped(`bellwether: ${clean(text)}\n`)}`);
+    if (text !== told) io.err(`${erase}${wrapText(`bellwether: ${clean(text)}\n`)}`);
     told = text;
   }
   return async (pin) => {

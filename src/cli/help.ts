@@ -3,7 +3,7 @@ import { type Command, Help, type HelpConfiguration } from 'commander';
 import { exitCodes } from './exit-code.ts';
 import { everyday, examples, lookAlikesOf, type Topic, topics } from './help-texts.ts';
 import type { Io } from './io.ts';
-import { columns, linesWithin, wrapped } from './terminal.ts';
+import { columns, linesWithin, wrapText } from './terminal.ts';
 
 const columnsDefault = 80;
 export const helpColumns = (): number => columns() ?? columnsDefault;
@@ -105,7 +105,7 @@ function afterText(name: string): string {
   const lines = examples[name]?.map((example) => `  bellwether ${example}\n`);
   const others = lookAlikesOf(name);
   return [
-    lines === undefined ? '' : `\nExamples:\n${wrapped(lines.join(''))}`,
+    lines === undefined ? '' : `\nExamples:\n${wrapText(lines.join(''))}`,
     others.length === 0 ? '' : `\n${section('See also', others)}`,
   ]
     .join('')

@@ -3,7 +3,7 @@
  * progress, notices and errors to `err`, so that a pipe sees only results.
  */
 import { once } from 'node:events';
-import { type Terminal, wrapped } from './terminal.ts';
+import { type Terminal, wrapText } from './terminal.ts';
 
 export interface Io extends Terminal {
   out(text: string): void;
@@ -16,7 +16,7 @@ export const processIo: Io = {
   out: (text) => void process.stdout.write(text),
   err: (text) => {
     const isNotice = process.stderr.isTTY && text.startsWith('bellwether: ');
-    process.stderr.write(isNotice ? wrapped(text) : text);
+    process.stderr.write(isNotice ? wrapText(text) : text);
   },
   watched: process.stderr.isTTY === true,
   screen: process.stdout.isTTY ? process.stdout : undefined,

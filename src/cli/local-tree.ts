@@ -295,7 +295,7 @@ async function* openedFiles(paths: readonly string[]) {
 export const tarOfFiles = (paths: readonly string[], onBytes: (count: number) => void): Readable =>
   writeTar(openedFiles(paths), ({ file, bytes }) => file.read(onBytes, bytes));
 
-export async function* counted(
+export async function* countBytes(
   source: AsyncIterable<Uint8Array>,
   onBytes: (count: number) => void,
 ) {
@@ -313,7 +313,7 @@ export const writeFileWhole = (
   attributes?: Attributes,
 ): Promise<void> =>
   writeAtomically(path, async (draft) => {
-    await intoFile(draft, counted(source, onBytes), draftMode(attributes, 0o666));
+    await intoFile(draft, countBytes(source, onBytes), draftMode(attributes, 0o666));
     await syncPath(draft);
     restoreAttributes(draft, attributes);
     await rename(draft, path);
@@ -353,7 +353,7 @@ export const writeFolderWhole = (
       const folder = content === null && link === undefined ? target : dirname(target);
       if (folder !== made) mkdirSync(folder, { recursive: true });
       made = folder;
-      if (content !== null) await unpackFile(target, counted(content, onBytes), attributes);
+      if (content !== null) await unpackFile(target, countBytes(content, onBytes), attributes);
       else if (link !== undefined) symlinks.push({ at: target, target: link.target, attributes });
       else if (attributes !== undefined) {
         folders.set(below, attributes);

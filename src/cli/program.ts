@@ -10,7 +10,7 @@ import { addHelpCommand, configureHelp, helpColumns } from './help.ts';
 import { adviceOnWord } from './help-texts.ts';
 import type { Io } from './io.ts';
 import { repeated } from './option-values.ts';
-import { useTerminalOf, wrapped } from './terminal.ts';
+import { useTerminalOf, wrapText } from './terminal.ts';
 
 const unknownCheck = 3;
 
@@ -47,7 +47,7 @@ export async function createProgram(io: Io, exit: Run, word = ''): Promise<Comma
     command.configureOutput({
       writeOut: io.out,
       writeErr: io.err,
-      outputError: (text, write) => write(wrapped(text)),
+      outputError: (text, write) => write(wrapText(text)),
       getOutHelpWidth: helpColumns,
       getErrHelpWidth: helpColumns,
     });
@@ -69,7 +69,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
   const program = await createProgram(io, setExit, argv[0]);
   try {
     const advice = adviceOnWord(argv[0] ?? '');
-    if (advice !== null) program.error(wrapped(`error: unknown command '${argv[0]}'. ${advice}`));
+    if (advice !== null) program.error(wrapText(`error: unknown command '${argv[0]}'. ${advice}`));
     await program.parseAsync(argv, { from: 'user' });
   } catch (thrown) {
     if (!(thrown instanceof CommanderError))

@@ -1,7 +1,7 @@
 /** Progress in one line: a bar for bytes, or the step that a command is waiting for. */
 import type { Io } from './io.ts';
 import { clean, sizeOf } from './table.ts';
-import { columns, shortened } from './terminal.ts';
+import { columns, shortenMiddle } from './terminal.ts';
 
 const drawEveryMs = 100;
 const barCharacters = 24;
@@ -23,8 +23,11 @@ export function progressLine(
   const full = Math.round((share ?? 0) * barCharacters);
   const hasBar = share !== null && width >= 2 * barCharacters + figuresCharactersMax;
   const bar = hasBar ? `[${'#'.repeat(full)}${'.'.repeat(barCharacters - full)}] ` : '';
-  const shown = shortened(clean(name), Math.max(1, width - bar.length - figuresCharactersMax - 1));
-  return shortened(`${shown} ${bar}${figures}`, width);
+  const shown = shortenMiddle(
+    clean(name),
+    Math.max(1, width - bar.length - figuresCharactersMax - 1),
+  );
+  return shortenMiddle(`${shown} ${bar}${figures}`, width);
 }
 
 export interface StatusLine {
@@ -47,7 +50,7 @@ export function createStatusLine(io: Io): StatusLine {
     show(step, detail) {
       const seconds = Math.floor((performance.now() - startedMs) / 1000);
       const text = `${step}${detail ? `: ${detail}` : ''} (${seconds} s)`;
-      if (io.watched) draw(shortened(clean(text), progressColumns()));
+      if (io.watched) draw(shortenMiddle(clean(text), progressColumns()));
       else if (step !== lastStep) io.err(`${clean(step)} ...\n`);
       lastStep = step;
     },

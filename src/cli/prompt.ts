@@ -3,13 +3,13 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
-import { wrapped } from './terminal.ts';
+import { wrapText } from './terminal.ts';
 
 /** false if there is no terminal to ask on. */
 export async function isConfirmed(io: Io, problem: string): Promise<boolean> {
   if (!io.watched || !process.stdin.isTTY) return false;
   const lines = createInterface({ input: process.stdin, output: process.stderr });
-  const question = wrapped(`${clean(problem)}. Go on? [y/N]`);
+  const question = wrapText(`${clean(problem)}. Go on? [y/N]`);
   const answer = await lines.question(`${question} `).catch(() => '');
   lines.close();
   return /^y(es)?$/i.test(answer.trim());

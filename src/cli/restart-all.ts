@@ -4,7 +4,7 @@ import { AgentError, errorText } from '../base/error.ts';
 import type { Client, Daemon } from '../client/index.ts';
 import { actMsMax } from '../wire/daemon-message.ts';
 import { daemonTitle, oldOptionsText } from '../wording/daemon-text.ts';
-import { explained } from './client/failure.ts';
+import { explainFailure } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
 import { inDaemonRound, type Views, viewIn, whyUnready } from './daemon-round.ts';
@@ -36,7 +36,7 @@ async function takeTurn(
   const { type, force, timeoutMs } = round;
   const body = { force, timeoutMs: Math.min(timeoutMs, actMsMax), inTurn: true };
   const ask = (): Promise<unknown> =>
-    client.restartDaemon({ type, node, body }).then(() => null, explained);
+    client.restartDaemon({ type, node, body }).then(() => null, explainFailure);
   const done = (error: unknown): boolean =>
     !(error instanceof AgentError && error.code === 'conflict');
   const first = await ask();

@@ -23,7 +23,7 @@ import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
 import { programText, shellArgument } from './program-name.ts';
 import { checkUser, type ServiceUser } from './service-user.ts';
-import { fitted } from './terminal.ts';
+import { wrapForTerminal } from './terminal.ts';
 
 export interface Service {
   readonly name: string;
@@ -298,11 +298,12 @@ export async function installService(
   // Also with unchanged options, since an earlier change may still await a restart.
   if (ranBefore)
     io.out(
-      fitted(
+      wrapForTerminal(
         `${unit} runs on with the options of its last start; changed ones count after: ` +
           `systemctl restart ${unit}\n`,
       ),
     );
-  else if (await staysActive(isActive, systemd)) io.out(fitted(`${unit} runs; its log: ${log}\n`));
+  else if (await staysActive(isActive, systemd))
+    io.out(wrapForTerminal(`${unit} runs; its log: ${log}\n`));
   else throw new ExitError('failure', `${unit} was started and ended at once; why: ${log}`);
 }

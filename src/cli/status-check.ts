@@ -3,7 +3,7 @@ import { errorText } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import type { Status } from '../client/index.ts';
 import { degradedReasonText } from '../wording/health-text.ts';
-import { explained } from './client/failure.ts';
+import { explainFailure } from './client/failure.ts';
 import { clean } from './table.ts';
 
 export const checkCodes = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 } as const;
@@ -15,7 +15,7 @@ export interface Check {
 
 export const failedCheck = (thrown: unknown): Check => ({
   state: 'UNKNOWN',
-  text: errorText(explained(thrown)),
+  text: errorText(explainFailure(thrown)),
 });
 
 export function checkOf({ incidents, degradedReason, election, counts }: Status): Check {

@@ -45,7 +45,7 @@ export function widthOf(text: string): number {
 }
 
 /** Shortens the text in its middle, which keeps the end of a file's name. */
-export function shortened(text: string, width: number): string {
+export function shortenMiddle(text: string, width: number): string {
   if (widthOf(text) <= width) return text;
   const characters = [...text];
   const head = characters.slice(0, Math.floor(width / 2));
@@ -85,7 +85,7 @@ const endsInCommand =
   /^( *|.*?: )((?:bellwether|node \S+(?:\.mjs|\.ts|\/bellwether)|export(?= \w+=)|\w+ctl) .*)$/;
 
 /** Breaks a command between its words so that a shell still takes it. */
-function continued(command: string, width: number): string {
+function wrapCommand(command: string, width: number): string {
   const lines: string[] = [];
   for (const word of command.match(/(?:\\.|'[^']*'|"[^"]*"|[^ ])+/g) ?? []) {
     const last = lines.at(-1);
@@ -97,7 +97,7 @@ function continued(command: string, width: number): string {
 }
 
 /** Breaks the lines that are too long. They hang below their indent, or beside a short label. */
-export function wrapped(text: string): string {
+export function wrapText(text: string): string {
   const width = columns();
   if (width === null) return text;
   const within = (line: string): string => {
@@ -105,7 +105,7 @@ export function wrapped(text: string): string {
     const [, before, command] = endsInCommand.exec(line) ?? [];
     if (before !== undefined && command !== undefined)
       return (
-        (before.trim() === '' ? '' : `${within(before.trimEnd())}\n`) + continued(command, width)
+        (before.trim() === '' ? '' : `${within(before.trimEnd())}\n`) + wrapCommand(command, width)
       );
     const [label = ''] = /^ *\S.*? {2,}/.exec(line) ?? [];
     const [indent = ''] = /^ */.exec(line) ?? [];
@@ -115,8 +115,8 @@ export function wrapped(text: string): string {
   return text.split('\n').map(within).join('\n');
 }
 
-/** A result as it is printed: `wrapped` on a terminal, and unchanged for a script. */
-export const fitted = (text: string): string => (current.screen ? wrapped(text) : text);
+/** A result as it is printed: `wrapText` on a terminal, and unchanged for a script. */
+export const wrapForTerminal = (text: string): string => (current.screen ? wrapText(text) : text);
 
 /** Names and values, one pair a line. */
 export function fieldsText(fields: readonly (readonly [string, string])[], width: number): string {

@@ -3,7 +3,7 @@
 import { basename, resolve } from 'node:path';
 import type { Client, InputOf } from '../client/index.ts';
 import { carType } from '../content/formats/media-type.ts';
-import { counted, readLocalFile, type Tree, tarOfFiles, tarOfLocalTree } from './local-tree.ts';
+import { countBytes, readLocalFile, type Tree, tarOfFiles, tarOfLocalTree } from './local-tree.ts';
 import type { RuleFields } from './pin-options.ts';
 
 export interface UploadOptions {
@@ -70,7 +70,7 @@ export function uploadStream(
 ) {
   const { profile, onBytes = () => undefined } = options;
   const contentType = fileType(options);
-  const body = counted(source, onBytes);
+  const body = countBytes(source, onBytes);
   return client.addContent({ ...queryOf(options, 'stdin'), profile, contentType, body });
 }
 

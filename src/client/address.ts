@@ -11,11 +11,11 @@ const connectionsMax = 256;
 const idleMs = 4000;
 
 /** How far an exchange has come. Nothing is sent before it is `connected`. */
-export type Stage = 'connecting' | 'handshake' | 'connected';
+export type ConnectionStage = 'connecting' | 'handshake' | 'connected';
 
 export interface Exchange {
   readonly response: Promise<IncomingMessage>;
-  stage(): Stage;
+  stage(): ConnectionStage;
   /** What the caller's own upload stream threw, if it did. */
   uploadFailure(): { readonly thrown: unknown } | null;
 }
@@ -78,7 +78,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   const probes = new Map<string, Promise<ProbeResult>>();
 
   function send(asked: Request, signal: AbortSignal): Exchange {
-    let stage: Stage = 'connecting';
+    let stage: ConnectionStage = 'connecting';
     let failure: { thrown: unknown } | null = null;
     const sent = request(url, {
       // A kept connection may have died unnoticed, which would leave the outcome unknown.

@@ -10,7 +10,7 @@ import { startWatchdog, type Watching } from './watchdog.ts';
 
 const refusalBytesMax = 4 * 1024 * 1024;
 
-export type Outcome =
+export type AttemptOutcome =
   | { readonly ok: true; readonly value: unknown }
   /** `sent`: the agent may have received the request. */
   | { readonly ok: false; readonly failure: ClientError; readonly sent: boolean };
@@ -89,7 +89,7 @@ export async function attemptRequest(
   address: Address,
   request: Request,
   how: Attempt,
-): Promise<Outcome> {
+): Promise<AttemptOutcome> {
   const { url } = address;
   const ended = new AbortController();
   const { signal } = ended;

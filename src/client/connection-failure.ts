@@ -1,7 +1,7 @@
 /** Explains why an exchange ended without an answer. */
 import { connect } from 'node:tls';
 import { errorText, systemCode } from '../base/error.ts';
-import type { Stage } from './address.ts';
+import type { ConnectionStage } from './address.ts';
 import { ClientError, type FailureReason } from './error.ts';
 
 const handshakeMs = 1000;
@@ -44,7 +44,7 @@ function handshakeFailure(url: string, cause: unknown): ClientError {
 
 export async function connectionFailure(
   url: string,
-  stage: Stage,
+  stage: ConnectionStage,
   cause: unknown,
 ): Promise<ClientError> {
   if (stage === 'connecting')

@@ -8,7 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
 import type { Address } from './address.ts';
 import type { CallOptions, ClientOptions, Liveness } from './api.ts';
-import { attemptRequest, type Outcome } from './attempt.ts';
+import { type AttemptOutcome, attemptRequest } from './attempt.ts';
 import { ClientError, invalid } from './error.ts';
 import {
   asUnknown,
@@ -114,7 +114,11 @@ export function createFailover(
   let [current] = addresses;
   const isAlone = addresses.length === 1;
 
-  async function tryAt(address: Address, request: Request, limit: CallLimit): Promise<Outcome> {
+  async function tryAt(
+    address: Address,
+    request: Request,
+    limit: CallLimit,
+  ): Promise<AttemptOutcome> {
     const { signal } = limit;
     const isOnce = isSentOnce(request);
     const others = request.needsQuorum ? addresses.filter((one) => one !== address) : [];

@@ -7,7 +7,7 @@
 import type { EpochId, Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
 import type { Ballot, Configuration } from './api.ts';
-import { type Verdict, verdict, votersOf } from './quorum.ts';
+import { type VoteVerdict, verdict, votersOf } from './quorum.ts';
 import type { RaftState } from './state.ts';
 import { certificateOf, pauseMs, rankOfPeer } from './state.ts';
 
@@ -72,7 +72,7 @@ function answerOf(campaign: Counted, peer: PeerId, timeout: RankTimeout): boolea
   return vetoCounts(veto, timeout) ? true : null;
 }
 
-export function count(campaign: Counted, configuration: Halves, timeout: RankTimeout): Verdict {
+export function count(campaign: Counted, configuration: Halves, timeout: RankTimeout): VoteVerdict {
   return verdict(configuration, (peer) => answerOf(campaign, peer, timeout));
 }
 

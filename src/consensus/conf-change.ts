@@ -17,7 +17,7 @@ import {
 } from '../wire/configuration.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { ConfigurationChange, Refusal } from './api.ts';
-import { departedAfter, returned, whyGone } from './departures.ts';
+import { departedAfter, whyGone, withoutDeparture } from './departures.ts';
 import { refreshState } from './follower.ts';
 import { settleOrigin } from './forward.ts';
 import { advanceAsLeader, appendAsLeader, heartbeatTo } from './leader.ts';
@@ -238,7 +238,7 @@ function withMember(configuration: Configuration, change: Of<'admit'>): Configur
   return {
     ...configuration,
     members: [...others, member],
-    ...(gone === null ? {} : returned(configuration, member.peerId)),
+    ...(gone === null ? {} : withoutDeparture(configuration, member.peerId)),
   };
 }
 

@@ -24,7 +24,7 @@ export function whyGone({ departed = [], departedKeys = [] }: Gone, peer: PeerId
 }
 
 /** The departures without this peer, which has rejoined. */
-export function returned({ departed = [], departedKeys = [] }: Gone, peer: PeerId): Gone {
+export function withoutDeparture({ departed = [], departedKeys = [] }: Gone, peer: PeerId): Gone {
   return {
     departed: departed.filter(({ peerId }) => peerId !== peer),
     departedKeys: departedKeys.filter((end) => end !== endOfKey(peer)),
@@ -34,7 +34,7 @@ export function returned({ departed = [], departedKeys = [] }: Gone, peer: PeerI
 /** Adds a departure. For a peer that departs twice, the latest departure counts. */
 export function departedAfter(configuration: Gone, departure: Departure | null): Gone {
   if (departure === null) return {};
-  const { departed = [], departedKeys = [] } = returned(configuration, departure.peerId);
+  const { departed = [], departedKeys = [] } = withoutDeparture(configuration, departure.peerId);
   const all = [...departed, departure];
   const older = all.slice(0, -departedMax).map(({ peerId }) => endOfKey(peerId));
   return {

@@ -6,10 +6,10 @@
 import type { PeerId, Term } from '../base/brand.ts';
 import { count } from './ballot.ts';
 import type { Ballot } from './event.ts';
-import { isVoter, type Verdict, votersOf } from './quorum.ts';
+import { isVoter, type VoteVerdict, votersOf } from './quorum.ts';
 
 /** Repeats the count from what the ballot recorded. */
-export function recount(ballot: Ballot): Verdict {
+export function recount(ballot: Ballot): VoteVerdict {
   const { voters, outgoing, answers, vetoes, patience, endedMs } = ballot;
   const campaign = {
     answers: new Map(answers.map((answer) => [answer.from, answer])),
@@ -67,7 +67,7 @@ export function whyNotIn(ballot: Ballot, peer: PeerId, mayLead: boolean): WhyNot
 export interface ElectionReport {
   readonly ballot: Ballot;
   /** The result of the recount; `agrees` is true if it matches the recorded outcome. */
-  readonly recount: Verdict;
+  readonly recount: VoteVerdict;
   readonly agrees: boolean;
   readonly granted: readonly PeerId[];
   readonly refused: readonly { readonly peer: PeerId; readonly code: string }[];

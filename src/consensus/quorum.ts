@@ -7,7 +7,7 @@ import type { Configuration } from './api.ts';
 
 type Halves = Pick<Configuration, 'voters' | 'outgoing'>;
 
-export type Verdict = 'won' | 'lost' | 'pending';
+export type VoteVerdict = 'won' | 'lost' | 'pending';
 
 const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
@@ -36,7 +36,7 @@ export function reached(halves: Halves, measure: (peer: PeerId) => number): numb
 function verdictOfHalf(
   voters: readonly PeerId[],
   answerOf: (peer: PeerId) => boolean | null,
-): Verdict {
+): VoteVerdict {
   let granted = 0;
   let open = 0;
   for (const voter of voters) {
@@ -50,7 +50,7 @@ function verdictOfHalf(
 }
 
 /** Counts yes, no and still open (null) in each half. */
-export function verdict(halves: Halves, answerOf: (peer: PeerId) => boolean | null): Verdict {
+export function verdict(halves: Halves, answerOf: (peer: PeerId) => boolean | null): VoteVerdict {
   const incoming = verdictOfHalf(halves.voters, answerOf);
   if (!halves.outgoing) return incoming;
   const outgoing = verdictOfHalf(halves.outgoing, answerOf);

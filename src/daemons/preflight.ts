@@ -9,7 +9,7 @@ import { ownSettings } from './cluster/home.ts';
 import { unknownSettings } from './cluster/known-settings.ts';
 import { overriddenSettings } from './kubo/kubo-settings.ts';
 import { modeOfRole } from './local-daemons.ts';
-import { located } from './lotus/first-start.ts';
+import { checkedSource } from './lotus/first-start.ts';
 import { lotusSettingsOf } from './lotus/settings.ts';
 import type { DaemonOptions, DaemonsOptions } from './options.ts';
 
@@ -60,7 +60,7 @@ function findingsOf(
     warnings: [
       ...(binary === undefined ? ofProgram : []),
       ...failureOf('auth.file', () => auth && readSecret(auth.file)),
-      ...failureOf('snapshot', () => snapshot && located(snapshot)),
+      ...failureOf('snapshot', () => snapshot && checkedSource(snapshot)),
       ...(type === 'ipfs' ? overriddenSettings(options) : []),
       ...(type.startsWith('ipfs_cluster_') ? unknownSettings(options) : []),
     ],

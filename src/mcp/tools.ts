@@ -40,7 +40,7 @@ const textCharactersMax = 2000;
  * Returns the answer if it fits. Otherwise it shortens long texts and lists until it does, and sets
  * `truncated`.
  */
-export function bounded(answer: object): Record<string, unknown> {
+export function truncateAnswer(answer: object): Record<string, unknown> {
   let json = JSON.stringify(answer);
   for (let itemsMax = 512; json.length > answerCharactersMax; itemsMax >>= 1) {
     const shorten = (_key: string, value: unknown): unknown => {
@@ -65,7 +65,7 @@ export function createMcpServer(client: Client): McpServer {
     const inputSchema = lenientObject(shape);
     server.registerTool(name, { description, inputSchema, annotations }, async (input) => {
       try {
-        const answer = bounded(await run(input as Parameters<typeof run>[0]));
+        const answer = truncateAnswer(await run(input as Parameters<typeof run>[0]));
         return {
           content: [{ type: 'text', text: JSON.stringify(answer) }],
           structuredContent: answer,

@@ -24,8 +24,8 @@ import {
 } from '../wire/gossip.ts';
 import { pushedMembersMax, republishMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
-import { differing } from './record-buckets.ts';
-import type { Records, Verdict } from './records.ts';
+import { differingBuckets } from './record-buckets.ts';
+import type { Records, RecordVerdict } from './records.ts';
 
 /** One exchange with one random connected peer this often, spread by half. */
 const exchangeMs: Ms = 4000;
@@ -143,7 +143,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     if (kept !== undefined) await take(kept.bytes, kept.by);
   }
 
-  async function take(bytes: Uint8Array, by: PeerId): Promise<Verdict> {
+  async function take(bytes: Uint8Array, by: PeerId): Promise<RecordVerdict> {
     await queue.wait();
     const { verdict, record } = await records.offer(bytes, by);
     if (verdict === 'new' && record !== null) {
@@ -285,7 +285,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     },
     async answer(from, name, body) {
       if (name === summaryRequest) {
-        const differs = differing(decodeSummary(body), records.summary());
+        const differs = differingBuckets(decodeSummary(body), records.summary());
         return encodeCbor({ differs, digest: records.digest(differs) });
       }
       const { records: offered, wants } = decodeExchange(body);

@@ -43,7 +43,7 @@ export function summarize(marks: Iterable<Mark>): Uint8Array {
 }
 
 /** Numbers of the buckets whose hashes differ. */
-export function differing(a: Uint8Array, b: Uint8Array): number[] {
+export function differingBuckets(a: Uint8Array, b: Uint8Array): number[] {
   return Array.from({ length: summaryBuckets }, (_, bucket) => bucket).filter((bucket) => {
     const at = bucket * bucketHashBytes;
     const end = at + bucketHashBytes;

@@ -26,7 +26,7 @@ import {
 import { recordAgeMsMax } from '../wire/gossip-pace.ts';
 import { createRecordStore, type RecordStore } from './record-store.ts';
 
-export type Verdict =
+export type RecordVerdict =
   | 'new'
   | 'known'
   | 'stale'
@@ -40,7 +40,10 @@ export interface Records
   /** Signs and stores this node's own record. */
   say(topic: GossipTopic, body: Uint8Array): Promise<Uint8Array>;
   /** Checks a record that this peer handed on; `record` is set unless it was malformed. */
-  offer(bytes: Uint8Array, by?: PeerId): Promise<{ verdict: Verdict; record: GossipRecord | null }>;
+  offer(
+    bytes: Uint8Array,
+    by?: PeerId,
+  ): Promise<{ verdict: RecordVerdict; record: GossipRecord | null }>;
   /** This node's own records, for republishing. */
   own(): GossipRecord[];
 }
@@ -81,7 +84,7 @@ export function createRecords(deps: RecordsDeps): Records {
   let seq = 0;
 
   /** Everything that doesn't need the signature, cheapest first. */
-  function weigh(record: GossipRecord, by: PeerId | undefined): Verdict {
+  function weigh(record: GossipRecord, by: PeerId | undefined): RecordVerdict {
     const mine = deps.cluster();
     if (mine !== null && record.cluster !== null && record.cluster !== mine) return 'other-cluster';
     const last = store.last(record.topic, record.from);

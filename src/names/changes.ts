@@ -34,7 +34,7 @@ import {
   pinTargetOf,
   resolveTarget,
 } from '../pins/references.ts';
-import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
+import { newPin, type PinTarget, supersedes, wantedPinOf } from '../pins/rules.ts';
 import { withTurns } from '../pins/turns.ts';
 import type { PlanAdd } from '../replication/add.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
@@ -244,7 +244,7 @@ async function destinationOf(
   name: string,
   to: Destination,
   old: NameRecord | null,
-): Promise<Target> {
+): Promise<PinTarget> {
   // A second read could find a later state, and a change of settings would look like a move.
   if ('cid' in to && to.cid === `@${name}` && old !== null) return pinTargetOf(old.versions[0].cid);
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
@@ -253,7 +253,7 @@ async function destinationOf(
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
-async function firstPolicyOf(deps: NameDeps, { cid }: Target): Promise<NamePolicy> {
+async function firstPolicyOf(deps: NameDeps, { cid }: PinTarget): Promise<NamePolicy> {
   const holds = await holdsOf(deps, cid, localRead);
   const isUsers = holds.names.length === 0 && !belongsToHolders(holds);
   return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);

@@ -28,7 +28,7 @@ import {
   createSafety,
   prolongingTurn,
   reasonsAgainstLeaving,
-  type Verdict,
+  type StopVerdict,
   verdictOn,
   verdictOnLeaving,
   verdictOnTurn,
@@ -260,7 +260,7 @@ export function createOperations(
       }
     }
     const peer = onBehalfOf ?? self;
-    async function ask(): Promise<Verdict> {
+    async function ask(): Promise<StopVerdict> {
       const ofDaemons = daemon ? objectionsOfDaemons(deps.facts(), { peer, part: daemon }) : [];
       const reasons = ofDaemons.filter(({ code }) => waitsFor(code));
       return reasons.length > 0 ? { reasons } : verdictOnTurn(safety, { peer, waitsFor }, turnMs);

@@ -229,15 +229,15 @@ export function createSafety(deps: SafetyDeps): Safety {
   };
 }
 
-export type Verdict = Pick<SafeToStop, 'reasons' | 'pinsBound'>;
+export type StopVerdict = Pick<SafeToStop, 'reasons' | 'pinsBound'>;
 
-const against = (code: string, detail: string): Verdict => ({ reasons: [{ code, detail }] });
+const against = (code: string, detail: string): StopVerdict => ({ reasons: [{ code, detail }] });
 
 /** Any failure to find out is a reason too. */
 async function verdictOf(
   asking: Promise<SafetyAnswer>,
-  objectionTo: (answer: SafetyAnswer) => Verdict | null,
-): Promise<Verdict> {
+  objectionTo: (answer: SafetyAnswer) => StopVerdict | null,
+): Promise<StopVerdict> {
   try {
     const answer = await asking;
     const { acting, reasons, pinsBound } = answer;
@@ -250,7 +250,7 @@ async function verdictOf(
 }
 
 /** Why a member should not stop, for `/safe-to-stop`. */
-export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<Verdict> =>
+export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<StopVerdict> =>
   verdictOf(safety.ask(peer, reserveMs), ({ reasons, reserved }) =>
     reasons.length === 0 && reserveMs !== undefined && !reserved
       ? against('not-reserved', 'the leader runs a version without stop reservations')
@@ -271,8 +271,8 @@ export async function verdictOnTurn(
   safety: Safety,
   { peer, waitsFor }: { readonly peer: PeerId } & Pick<TurnQuestion, 'waitsFor'>,
   reserveMs: Ms,
-): Promise<Verdict> {
-  async function reasonsIn(asking: Promise<SafetyAnswer>): Promise<Verdict['reasons']> {
+): Promise<StopVerdict> {
+  async function reasonsIn(asking: Promise<SafetyAnswer>): Promise<StopVerdict['reasons']> {
     const { reasons } = await verdictOf(asking, () => null);
     return reasons.filter(({ code }) => waitsFor(code));
   }
@@ -280,7 +280,7 @@ export async function verdictOnTurn(
   return { reasons: reasons.length > 0 ? reasons : await reasonsIn(safety.askTurn(reserveMs)) };
 }
 
-function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): Verdict | null {
+function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): StopVerdict | null {
   if (lastParts)
     return against(
       'pins',
@@ -293,11 +293,11 @@ function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): 
     : null;
 }
 
-export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<Verdict> =>
+export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<StopVerdict> =>
   verdictOf(safety.ask(peer), objectionToLeaving);
 
 /** A pin may be below its minimum for a restart, but not for good. */
-export function reasonsAgainstLeaving({ reasons, pinsBound }: Verdict): Verdict['reasons'] {
+export function reasonsAgainstLeaving({ reasons, pinsBound }: StopVerdict): StopVerdict['reasons'] {
   if (reasons.length > 0 || pinsBound === undefined) return reasons;
   return against('pins', boundText(pinsBound)).reasons;
 }

@@ -9,7 +9,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Reason } from './api.ts';
-import type { Verdict } from './safe-to-stop.ts';
+import type { StopVerdict } from './safe-to-stop.ts';
 
 export interface StopReservationDeps {
   readonly self: PeerId;
@@ -26,9 +26,9 @@ export interface StopReservationDeps {
 
 export interface StopReservation {
   /** Requests the reservation through `ask`. */
-  take(forMs: Ms, ask: () => Promise<Verdict>): Promise<Verdict>;
+  take(forMs: Ms, ask: () => Promise<StopVerdict>): Promise<StopVerdict>;
   /** The same for as long as `work` runs. Returns why it is refused, or null after the work. */
-  during(ask: () => Promise<Verdict>, work: () => Promise<void>): Promise<string | null>;
+  during(ask: () => Promise<StopVerdict>, work: () => Promise<void>): Promise<string | null>;
   giveBack(): Promise<void>;
   /** The catalog shows a reservation for this node. Releases it if no caller relies on it. */
   seen(): void;

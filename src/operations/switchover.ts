@@ -20,13 +20,13 @@ const verifyEveryMs: Ms = 5;
 /** A target that lags further would block writes for longer than a transfer may take. */
 const behindMax = 1024;
 
-export type Outcome = Pick<
+export type SwitchoverOutcome = Pick<
   SwitchoverAnswer,
   'moved' | 'from' | 'to' | 'refused' | 'candidates' | 'takesBack'
 >;
 
 export interface Switchover {
-  run(how: { to: string | null; dryRun: boolean }): Promise<Outcome>;
+  run(how: { to: string | null; dryRun: boolean }): Promise<SwitchoverOutcome>;
 }
 
 export function createSwitchover(

@@ -17,7 +17,7 @@ import {
 import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { latestRead, localRead, type PinDeps, type Reading } from './api.ts';
-import type { Target } from './rules.ts';
+import type { PinTarget } from './rules.ts';
 
 type Deps = Pick<PinDeps, 'query' | 'reads'>;
 
@@ -166,7 +166,7 @@ export const resolvePathCid = async (deps: Deps, text: string, how = localRead):
   cidOf(await followPasted(deps, await resolveToText(deps, text, how)));
 
 /** The CID of a text without a path, if the nodes can hold its content. Throws `bad-request`. */
-export function pinTargetOf(text: string): Target {
+export function pinTargetOf(text: string): PinTarget {
   const cid = cidOf(text);
   try {
     pinnableCid(cid, 'It');
@@ -177,7 +177,7 @@ export function pinTargetOf(text: string): Target {
 }
 
 /** What is to be pinned for a CID or `@NAME`, with or without a path. */
-export async function resolveTarget(deps: Deps, text: string, how: Reading): Promise<Target> {
+export async function resolveTarget(deps: Deps, text: string, how: Reading): Promise<PinTarget> {
   const given = await resolveToText(deps, text, how);
   const found = await followPasted(deps, given).catch((cause: unknown) => {
     if (asAgentError(cause).code !== 'unavailable') throw cause;

@@ -25,7 +25,7 @@ import { type Fleet, placementOf, type RuleRequest } from './placement.ts';
 /** An expiry this soon counts as a removal for the guard against removing many pins. */
 const soonMs: Ms = 3_600_000;
 
-export interface Target {
+export interface PinTarget {
   readonly cid: CidText;
   /** The CID as the user wrote it. */
   readonly spelling: string;
@@ -45,7 +45,7 @@ interface Conditional {
   readonly expectedVersion?: LogIndex | null | undefined;
 }
 
-export interface PinChange extends Conditional, Target {
+export interface PinChange extends Conditional, PinTarget {
   readonly action: 'pin';
   readonly wanted: WantedPin;
   /** Set if the pin was given as `@NAME`. Its copies and its rule are then the name's too. */
@@ -129,7 +129,7 @@ export const keptFor = ({ pin, names, shares }: Holds): Kept => ({
 });
 
 /** The command that makes a pin for a name or a pinning request, which has none yet. */
-export const newPin = ({ cid, spelling }: Target, request: PinRequest, usual: Copies): PinPut =>
+export const newPin = ({ cid, spelling }: PinTarget, request: PinRequest, usual: Copies): PinPut =>
   withGiven(pinPut(cid, request, {}, usual), spelling);
 
 function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {

@@ -8,7 +8,7 @@ import type { Context } from '../command.ts';
 import { caOf } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
-import { fitted, wrapped } from '../terminal.ts';
+import { wrapForTerminal, wrapText } from '../terminal.ts';
 import {
   type DefaultCopies,
   defaultCopiesText,
@@ -108,7 +108,7 @@ async function fullNodes(client: Client): Promise<string[]> {
 
 function fullText(full: readonly string[]): string {
   if (full.length === 0) return '';
-  return wrapped(
+  return wrapText(
     `No adds or new copies fit on ${full.join(', ')}. If the disk has room, raise kubo's limit ` +
       'with ipfs config Datastore.StorageMax, and restart that kubo.\n',
   );
@@ -131,10 +131,10 @@ function planText(plan: Plan): string {
     'nodes. To keep them in place, first start a master or a worker with the engine kubo on each ' +
     "machine. A leecher's follower needs nothing.\n";
   return (
-    `${peersText(plan.peers)}\n${alone === 0 ? '' : wrapped(warning)}` +
+    `${peersText(plan.peers)}\n${alone === 0 ? '' : wrapText(warning)}` +
     unseenText(plan.unseen) +
     counts.map(([count, what]) => `${String(count).padStart(7)}  ${what}\n`).join('') +
-    (plan.defaults === null ? '' : wrapped(defaultCopiesText(plan.defaults))) +
+    (plan.defaults === null ? '' : wrapText(defaultCopiesText(plan.defaults))) +
     fullText(plan.full) +
     removalsText(plan.removals) +
     listText('These move with a loss:', plan.notes) +
@@ -161,7 +161,7 @@ export async function adoptCluster(context: Context, url: string): Promise<void>
   const full = await fullNodes(client);
   const findings = { refused, unseen, defaults, full, removals: removals.pins };
   const plan = { ...planned, removed: removals.removed, kept: removals.kept, ...findings };
-  if (!json) io.out(fitted(planText(plan)));
+  if (!json) io.out(wrapForTerminal(planText(plan)));
   if (dryRun) return print({ dryRun, ...plan }, () => 'This was a dry run: nothing is changed.\n');
 
   if (unseen.length > 0 && options.confirmUnseen !== true)
@@ -176,7 +176,7 @@ export async function adoptCluster(context: Context, url: string): Promise<void>
   if (defaults?.obstacle === null) await setDefaultCopies(client, defaults);
   const { left, ...ended } = await followRemovals(context, gone, removals.pins);
   print({ dryRun, ...taken, ...ended, ...findings }, () =>
-    wrapped(
+    wrapText(
       `Adopted ${taken.new}, changed ${taken.changed}, removed ${ended.removed}. The nodes now ` +
         'verify their copies. Repeat this to catch up; then stop the peers and run --finish.\n',
     ),

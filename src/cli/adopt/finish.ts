@@ -10,7 +10,7 @@ import { copiesText } from '../commands/pin.ts';
 import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { adoptedCids, listText } from './adopt.ts';
 import { leftoversOf, leftoversText } from './leftovers.ts';
 import { removeAll } from './removals.ts';
@@ -79,7 +79,7 @@ function lastWords({ peers }: Adoption, requests: number): string {
         'through them does not arrive here.',
     'Finished. Do not start the ipfs-cluster peers again.',
   ];
-  return lines.flatMap((line) => (line ? wrapped(`${line}\n`) : [])).join('');
+  return lines.flatMap((line) => (line ? wrapText(`${line}\n`) : [])).join('');
 }
 
 export async function finishAdoption({ client, io, options, print }: Context): Promise<void> {

@@ -3,7 +3,7 @@ import { errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client, KuboLeftovers } from '../../client/index.ts';
 import { clean } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 export type NodeLeftovers = { readonly node: string } & (
   | KuboLeftovers
@@ -26,7 +26,7 @@ export async function leftoversOf(client: Client, nodes: readonly string[]) {
 function nodeText(found: NodeLeftovers): string {
   const kubo = `The kubo of ${found.node}`;
   if ('error' in found)
-    return wrapped(`${kubo} was not examined: ${clean(found.error)}. Repeat this later.\n`);
+    return wrapText(`${kubo} was not examined: ${clean(found.error)}. Repeat this later.\n`);
   const { named, unnamed, pins } = found;
   if (named + unnamed === 0) return `${kubo} has only our pins.\n`;
   const lines = pins.map(
@@ -43,5 +43,5 @@ const advice =
 
 export function leftoversText(all: readonly NodeLeftovers[]): string {
   const hasUnnamed = all.some((found) => 'unnamed' in found && found.unnamed > 0);
-  return all.map(nodeText).join('') + (hasUnnamed ? wrapped(advice) : '');
+  return all.map(nodeText).join('') + (hasUnnamed ? wrapText(advice) : '');
 }

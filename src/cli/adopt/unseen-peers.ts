@@ -3,7 +3,7 @@ import { plural } from '../../base/words.ts';
 import type { Adoption } from '../../client/index.ts';
 import { isSharded } from '../../replication/adoption/their-pins.ts';
 import { clean, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import type { TheirCluster } from './their-cluster.ts';
 
 export interface UnseenPeer {
@@ -37,7 +37,7 @@ export function unseenText(unseen: readonly UnseenPeer[]): string {
   const warning =
     `${plural(unseen.length, 'peer')} can't be seen, because the peer or its kubo is down. Such ` +
     'copies are made anew, and the old ones stay pinned in that kubo.\n';
-  return `${tableOf(['UNSEEN PEER', 'ID', 'PINS'], rows)}\n${wrapped(warning)}`;
+  return `${tableOf(['UNSEEN PEER', 'ID', 'PINS'], rows)}\n${wrapText(warning)}`;
 }
 
 export const idsOf = (unseen: readonly UnseenPeer[]): string =>

@@ -2,7 +2,7 @@
 
 import type { CID } from 'multiformats/cid';
 import type { Snapshot } from '../../backup/snapshots.ts';
-import type { MadeBlocks } from '../../backup/stored-dags.ts';
+import type { RewrittenBlocks } from '../../backup/stored-dags.ts';
 import type { Client } from '../../client/index.ts';
 import type { BlockLoader } from '../../content/formats/car-file.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
@@ -17,13 +17,13 @@ import { temporaryName } from '../../wire/pin-kind.ts';
 import type { Restoring } from './target-contents.ts';
 import { type SendCar, uploadDags } from './upload-dags.ts';
 
-export interface Found extends Restoring {
+export interface RestoreSource extends Restoring {
   readonly client: Client;
   readonly snapshot: Snapshot;
   /** As the user wrote it. */
   readonly shown: string;
   readonly root: CID;
-  readonly made: MadeBlocks;
+  readonly rewrittenBlocks: RewrittenBlocks;
 }
 
 export interface Restored {
@@ -34,27 +34,34 @@ export interface Restored {
   readonly lacks?: string;
 }
 
-export const topOf = ({ root }: Found): string => cidText(root);
+export const topOf = ({ root }: RestoreSource): string => cidText(root);
 
 /** Wraps the content in folders, so that it lies at `path`. */
-export async function atPath(found: Found, path: readonly string[]): Promise<Found> {
+export async function atPath(
+  found: RestoreSource,
+  path: readonly string[],
+): Promise<RestoreSource> {
   if (path.length === 0) return found;
   const load: BlockLoader = async (cid) =>
-    found.made.get(walkKey(cid)) ?? found.contents.dags.load(cid);
+    found.rewrittenBlocks.get(walkKey(cid)) ?? found.contents.dags.load(cid);
   const { write, written } = createFolderBlocks(load);
   let inner = await linkedOf(found.root, load);
   for (const name of path.toReversed())
     inner = await write({ ...emptyFolder, links: [linkTo(name, inner)] });
-  return { ...found, root: inner.cid, made: new Map([...found.made, ...written]) };
+  return {
+    ...found,
+    root: inner.cid,
+    rewrittenBlocks: new Map([...found.rewrittenBlocks, ...written]),
+  };
 }
 
-export function uploadFound<T>(found: Found, send: SendCar<T>): Promise<T> {
-  const { contents, root, made, shown, io } = found;
-  return uploadDags(contents, { roots: [root.toV1()], made, shown }, io, send);
+export function uploadFound<T>(found: RestoreSource, send: SendCar<T>): Promise<T> {
+  const { contents, root, rewrittenBlocks, shown, io } = found;
+  return uploadDags(contents, { roots: [root.toV1()], rewrittenBlocks, shown }, io, send);
 }
 
 /** Stores the content. Resolves with true if its only pin is one that lasts a day. */
-export async function supply(found: Found, on: readonly string[]): Promise<boolean> {
+export async function supply(found: RestoreSource, on: readonly string[]): Promise<boolean> {
   const { client } = found;
   const { cids } = await uploadFound(found, (car) => client.supplyBackupContent({ ...car, on }));
   if (cids.length > 0) return true;

@@ -12,7 +12,7 @@ import {
   verifyTarget,
 } from '../../backup/verify-target.ts';
 import { plural, sizeOf } from '../../base/words.ts';
-import type { Outcome } from '../connection.ts';
+import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
@@ -38,7 +38,7 @@ async function list(
   { repository, workspace }: Unlocked,
   options: BackupOptions,
   io: Io,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const history = await readHistory(repository, workspace.folder);
   const report = await withContents(history, workspace, reportKnownDamage);
   const checked = report.snapshots.toReversed();
@@ -107,7 +107,7 @@ async function verify(
   { repository, workspace, passphrase }: Unlocked,
   options: BackupOptions,
   io: Io,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const { generations, target } = repository;
   const history = await readHistory(repository, workspace.folder);
   const bytes = bytesOfGenerations(generations);
@@ -149,8 +149,8 @@ async function verify(
 }
 
 const onTarget =
-  (work: (unlocked: Unlocked, options: BackupOptions, io: Io) => Promise<Outcome>) =>
-  (options: BackupOptions, io: Io): Promise<Outcome> =>
+  (work: (unlocked: Unlocked, options: BackupOptions, io: Io) => Promise<CommandOutcome>) =>
+  (options: BackupOptions, io: Io): Promise<CommandOutcome> =>
     withRepository(options, io, (unlocked) => work(unlocked, options, io));
 
 export const inspections = { ls: onTarget(list), verify: onTarget(verify) };

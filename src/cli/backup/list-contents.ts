@@ -10,15 +10,15 @@ import { AgentError } from '../../base/error.ts';
 import { sizeOf } from '../../base/words.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
-import type { Outcome } from '../connection.ts';
+import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { tableOf } from '../table.ts';
 import type { BackupOptions } from './options.ts';
-import { disputeOf, scopeOf } from './target-contents.ts';
+import { disputeOf, snapshotRangeOf } from './target-contents.ts';
 import { namesIn, withRepository } from './target-options.ts';
 
-async function listSnapshot(contents: Contents, id: string, io: Io): Promise<Outcome> {
-  const [snapshot] = scopeOf(contents, { snapshot: id }).snapshots;
+async function listSnapshot(contents: Contents, id: string, io: Io): Promise<CommandOutcome> {
+  const [snapshot] = snapshotRangeOf(contents, { snapshot: id }).snapshots;
   const names: Pick<ListedName, 'name' | 'cid'>[] = [];
   const pins: Pick<ListedPin, 'name' | 'cid' | 'bytes' | 'labels'>[] = [];
   for await (const entry of readList(contents, snapshot)) {
@@ -36,9 +36,12 @@ async function listSnapshot(contents: Contents, id: string, io: Io): Promise<Out
   return { value: { snapshot: id, isAbandoned, names, pins }, text, isData: true };
 }
 
-async function listChanges(contents: Contents, text: string): Promise<Outcome> {
+async function listChanges(contents: Contents, text: string): Promise<CommandOutcome> {
   const { name, path } = present(nameReferenceOf(text), 'the name of a reference');
-  const found = await changesOfPath(contents, scopeOf(contents, {}), { name, path: namesIn(path) });
+  const found = await changesOfPath(contents, snapshotRangeOf(contents, {}), {
+    name,
+    path: namesIn(path),
+  });
   if (found.length === 0)
     throw new AgentError(
       'not-found',
@@ -62,7 +65,11 @@ async function listChanges(contents: Contents, text: string): Promise<Outcome> {
   };
 }
 
-export const listContents = (what: string, options: BackupOptions, io: Io): Promise<Outcome> =>
+export const listContents = (
+  what: string,
+  options: BackupOptions,
+  io: Io,
+): Promise<CommandOutcome> =>
   withRepository(options, io, async ({ repository, workspace }) =>
     withContents(await readHistory(repository, workspace.folder), workspace, async (contents) => {
       if (!what.startsWith('@')) return listSnapshot(contents, what, io);

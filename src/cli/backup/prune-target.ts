@@ -8,7 +8,7 @@ import type { Repository } from '../../backup/repository.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
-import type { Outcome } from '../connection.ts';
+import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -97,7 +97,7 @@ async function confirm({ repository }: Unlocked, plan: PrunePlan, options: Backu
   throw new AgentError('needs-confirmation', `${text}. Nothing was deleted; --yes confirms`);
 }
 
-export function pruneTarget(options: BackupOptions, io: Io): Promise<Outcome> {
+export function pruneTarget(options: BackupOptions, io: Io): Promise<CommandOutcome> {
   return withRepository(options, io, async (unlocked) => {
     const { repository } = unlocked;
     const plan = await planOf(unlocked, options, io);

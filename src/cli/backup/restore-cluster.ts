@@ -17,7 +17,7 @@ import { plural, sizeOf } from '../../base/words.ts';
 import type { CarInput } from '../../content/formats/car-file.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
 import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
-import type { Outcome } from '../connection.ts';
+import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
@@ -58,7 +58,7 @@ async function catalogFile({ contents, scope, options }: Restoring): Promise<str
   return file;
 }
 
-async function makeCluster(restoring: Restoring): Promise<Outcome> {
+async function makeCluster(restoring: Restoring): Promise<CommandOutcome> {
   const { contents, scope, passphrase, options, io } = restoring;
   const [snapshot] = scope.snapshots;
   const { id } = snapshot.manifest;
@@ -112,5 +112,5 @@ async function makeCluster(restoring: Restoring): Promise<Outcome> {
   };
 }
 
-export const restoreCluster = (options: RestoreOptions, io: Io): Promise<Outcome> =>
+export const restoreCluster = (options: RestoreOptions, io: Io): Promise<CommandOutcome> =>
   withRestoring(options, io, makeCluster);

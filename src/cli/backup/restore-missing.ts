@@ -17,7 +17,7 @@ import { giveUpText } from '../../wording/copy-text.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import { namesIn } from '../commands/name.ts';
-import { type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { namedPinText } from './file-backup.ts';
@@ -112,7 +112,7 @@ async function sendAll(restoring: Restoring, client: Client): Promise<Sent> {
   return sent;
 }
 
-async function supplyMissing(restoring: Restoring, client: Client): Promise<Outcome> {
+async function supplyMissing(restoring: Restoring, client: Client): Promise<CommandOutcome> {
   const { contents, scope, options, target } = restoring;
   const { errors, ...sent } = await sendAll(restoring, client);
   const broken = [...errors].flatMap(([pin, error]): BrokenPin | [] => {
@@ -150,7 +150,7 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
   };
 }
 
-export const restoreMissing = (options: RestoreOptions, io: Io): Promise<Outcome> =>
+export const restoreMissing = (options: RestoreOptions, io: Io): Promise<CommandOutcome> =>
   withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => supplyMissing(restoring, client)),
   );

@@ -14,9 +14,9 @@ import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
 import {
   atPath,
-  type Found,
   lacksCopy,
   type Restored,
+  type RestoreSource,
   supply,
   topOf,
   uploadFound,
@@ -38,7 +38,7 @@ type Site = NonNullable<ListedName['site']>;
 
 /** If a list of release 0.5 has lost its catalog, the name shows as little as it can. */
 async function siteOf(
-  { contents }: Found,
+  { contents }: RestoreSource,
   { name, site }: ListedName,
   snapshot: Snapshot,
 ): Promise<Site> {
@@ -50,7 +50,7 @@ async function siteOf(
 
 /** A name takes a rule only from the pin that it is made for, and no limits with an upload. */
 async function makeName(
-  found: Found,
+  found: RestoreSource,
   listed: ListedName,
   { listing, previousFilesMs }: Site,
 ): Promise<NameWritten> {
@@ -81,7 +81,7 @@ async function makeName(
 }
 
 async function bringBack(
-  found: Found,
+  found: RestoreSource,
   listed: ListedName,
   { settingsFrom }: WantedOfName,
 ): Promise<Restored> {
@@ -101,7 +101,7 @@ async function bringBack(
   return { cid, version, notes };
 }
 
-async function addVersion(found: Found, now: Name): Promise<Restored> {
+async function addVersion(found: RestoreSource, now: Name): Promise<Restored> {
   const { name } = now;
   const keep = now.keep < 2 && now.cid !== topOf(found) ? 2 : undefined;
   const { cid, version, moved } = await uploadFound(found, (car) =>
@@ -115,7 +115,7 @@ async function addVersion(found: Found, now: Name): Promise<Restored> {
 }
 
 async function putPath(
-  found: Found,
+  found: RestoreSource,
   { name, on }: ListedName,
   { path, mayPublish }: Pick<WantedOfName, 'path' | 'mayPublish'>,
 ): Promise<Restored> {
@@ -132,14 +132,14 @@ async function putPath(
   return { cid, version, notes: [moved ? `is in version ${version} of @${name}` : unchanged] };
 }
 
-async function confirmPublishing({ io, shown }: Found, { name }: Name): Promise<void> {
+async function confirmPublishing({ io, shown }: RestoreSource, { name }: Name): Promise<void> {
   const problem = `@${name} is public now, but ${shown} was private in the snapshot`;
   if (await isConfirmed(io, problem)) return;
   throw new AgentError('needs-confirmation', `${problem}. It is unchanged; --yes confirms`);
 }
 
 async function restoreInto(
-  found: Found,
+  found: RestoreSource,
   listed: ListedName,
   now: Name,
   { path, mayPublish }: WantedOfName,
@@ -159,7 +159,10 @@ async function restoreInto(
   );
 }
 
-async function restoreKey(found: Found, needed: { name: string; id: string }): Promise<void> {
+async function restoreKey(
+  found: RestoreSource,
+  needed: { name: string; id: string },
+): Promise<void> {
   const { contents, snapshot, workspace, passphrase, client } = found;
   const opening = { folder: workspace.folder, passphrase };
   const secret = (await findSecrets(contents, snapshot, [needed], opening)).get(needed.id);
@@ -169,7 +172,7 @@ async function restoreKey(found: Found, needed: { name: string; id: string }): P
 }
 
 export async function restoreName(
-  found: Found,
+  found: RestoreSource,
   listed: ListedName,
   wanted: WantedOfName,
 ): Promise<Restored> {

@@ -16,11 +16,11 @@ import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { nullIfMissing } from '../client/failure.ts';
-import { type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { cidPlaceOf } from '../pin-name.ts';
 import { firstOf } from '../table.ts';
-import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
+import { lacksCopy, type Restored, type RestoreSource, supply } from './found-content.ts';
 import type { RestoreOptions } from './options.ts';
 import { restoreName, unchanged } from './restore-name.ts';
 import { lossesText, shownLosses } from './shortfall-text.ts';
@@ -72,7 +72,7 @@ async function pinCalled({ contents, scope }: Restoring, text: string): Promise<
 const rootText = ({ type, id }: Wanted): string => (type === 'name' ? `@${id}` : id);
 
 async function restorePin(
-  found: Found,
+  found: RestoreSource,
   listed: Listed | undefined,
   wanted: Wanted,
 ): Promise<Restored> {
@@ -182,7 +182,14 @@ async function attempt(
     };
   const { state, root } = left.found;
   const { snapshot } = state;
-  const found = { ...restoring, client, snapshot, shown: text, root, made: left.made };
+  const found = {
+    ...restoring,
+    client,
+    snapshot,
+    shown: text,
+    root,
+    rewrittenBlocks: left.rewrittenBlocks,
+  };
   const sources = [state, ...left.losses.flatMap(({ older }) => older ?? [])];
   const mayPublish = options.yes === true || sources.every(wasPublic);
   const { listed, snapshot: settingsFrom } = states[0] ?? state;
@@ -210,7 +217,7 @@ async function restoreOne(
   });
 }
 
-async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome> {
+async function restoreAll(restoring: Restoring, client: Client): Promise<CommandOutcome> {
   const { contents, scope, options, io } = restoring;
   const all: Wanted[] = [];
   for (const text of options.only ?? [])
@@ -250,7 +257,7 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
   return { ...outcome, lacks: reasons.filter(Boolean).join('; '), code: 'damaged' };
 }
 
-export function restoreOnly(options: RestoreOptions, io: Io): Promise<Outcome> {
+export function restoreOnly(options: RestoreOptions, io: Io): Promise<CommandOutcome> {
   // A malformed reference is refused before the target is opened.
   for (const text of options.only ?? []) referenceOf(text);
   return withRestoring(options, io, (restoring) =>

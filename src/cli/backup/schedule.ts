@@ -12,7 +12,7 @@ import { systemReason } from '../../base/system-reason.ts';
 import type { Client } from '../../client/index.ts';
 import { runExecutable, tryRun } from '../../system/run.ts';
 import { idInToken } from '../../wire/api-token.ts';
-import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, localFolder, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
@@ -161,7 +161,7 @@ export async function installSchedule(
   options: BackupOptions,
   io: Io,
   given?: Machine,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const keepFor = keepForOf(options);
   const only = onlyNamesOf(options);
   const time = timeIn(options);
@@ -236,7 +236,7 @@ export async function removeSchedule(
   options: BackupOptions,
   io: Io,
   given?: Machine,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const machine = given ?? (await thisMachine(io.env));
   const removed = await removeJob(machine);
   refuseRootJob(machine);

@@ -4,14 +4,14 @@ import { faultsOf, markFaults, unmarkedFaultsOf } from '../../backup/damage.ts';
 import { type History, readHistory, unreadNewer } from '../../backup/history.ts';
 import { type ClusterView, isBeyond, isDisputed } from '../../backup/lineage.ts';
 import { idOfTarget, type Repository } from '../../backup/repository.ts';
-import { exactly, type Scope, scopeOfAll } from '../../backup/saved-states.ts';
+import { rangeOfAll, rangeOfOne, type SnapshotRange } from '../../backup/saved-states.ts';
 import { isFull, liveAmong } from '../../backup/snapshots.ts';
 import { type Contents, withContents } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Client, Status } from '../../client/index.ts';
 import { recordedAgentUrl } from '../../node/datadir/agent-url.ts';
 import { conditionTextMax } from '../../wire/monitoring-rows.ts';
-import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, localFolder, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { firstOf } from '../table.ts';
 import type { RestoreOptions, SharedOptions } from './options.ts';
@@ -27,7 +27,7 @@ interface Condition {
 
 export interface Restoring extends Unlocked {
   readonly contents: Contents;
-  readonly scope: Scope;
+  readonly scope: SnapshotRange;
   readonly options: RestoreOptions;
   readonly io: Io;
 }
@@ -164,10 +164,10 @@ export function passedOverText({ snapshots }: History): string | null {
 }
 
 /** The snapshot of `--snapshot`, or else all that are not abandoned. */
-export function scopeOf(history: History, { snapshot: id }: RestoreOptions): Scope {
+export function snapshotRangeOf(history: History, { snapshot: id }: RestoreOptions): SnapshotRange {
   const { repository, snapshots, unread } = history;
   const given = snapshots.find(({ manifest }) => manifest.id === id);
-  const scope = id === undefined ? scopeOfAll(history) : given && exactly(given);
+  const scope = id === undefined ? rangeOfAll(history) : given && rangeOfOne(given);
   if (scope) return scope;
   if (unread.some(({ manifest }) => id === undefined || manifest.id === id)) {
     const why = faultsOf(repository).join('; ') || 'it is archived, and must be thawed';
@@ -194,12 +194,12 @@ export async function passOnDamage(
 export function withRestoring(
   options: RestoreOptions,
   io: Io,
-  work: (restoring: Restoring) => Promise<Outcome>,
-): Promise<Outcome> {
+  work: (restoring: Restoring) => Promise<CommandOutcome>,
+): Promise<CommandOutcome> {
   return withRepository(options, io, async (unlocked) => {
     const { repository, workspace } = unlocked;
     const history = await readHistory(repository, workspace.folder);
-    const scope = scopeOf(history, options);
+    const scope = snapshotRangeOf(history, options);
     const dispute = scope.isExact ? null : await disputeOf(history, options, io);
     if (dispute?.isCertain)
       throw new AgentError('conflict', `${dispute.text}. Nothing was restored`);

@@ -12,14 +12,14 @@ import {
   type Repository,
   reopenRepository,
 } from '../../backup/repository.ts';
-import { scopeOfAll } from '../../backup/saved-states.ts';
+import { rangeOfAll } from '../../backup/saved-states.ts';
 import { isDamage, shortfallsOf } from '../../backup/shortfalls.ts';
 import { isComplete } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
-import { type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { firstOf } from '../table.ts';
@@ -44,7 +44,7 @@ interface Recorded extends MadeSnapshot {
 const isFullTarget = (thrown: unknown): thrown is AgentError =>
   thrown instanceof AgentError && thrown.code === 'disk-full';
 
-function outcomeOf(target: string, made: Recorded): Outcome {
+function outcomeOf(target: string, made: Recorded): CommandOutcome {
   const { manifest, generation, sentBlocks, problems, warnings, lacks } = made;
   const { id, createdAt, names, pins, sentBytes, only, pinsMissing, pinsExcused } = manifest;
   const excused =
@@ -87,7 +87,7 @@ async function damageLeft(
   const { manifest, hasMarks, unhealed } = made;
   if (!hasMarks || (manifest.only === null && isComplete(manifest))) return [...unhealed];
   const history = await readHistory(await openRepository(target, passphrase), workspace.folder);
-  const scope = scopeOfAll(history);
+  const scope = rangeOfAll(history);
   const lacks = scope
     ? await withContents(history, workspace, (one) => shortfallsOf(one, scope))
     : [];
@@ -178,7 +178,7 @@ async function renew(run: Run, first: Recorded): Promise<Recorded> {
   }
 }
 
-export function backUpToTarget(options: BackupOptions, io: Io): Promise<Outcome> {
+export function backUpToTarget(options: BackupOptions, io: Io): Promise<CommandOutcome> {
   const only = onlyNamesOf(options);
   return withTarget(options, io, (opened) =>
     withAgentClient(options, io, async (client) => {

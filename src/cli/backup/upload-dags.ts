@@ -2,7 +2,7 @@
 
 import type { CID } from 'multiformats/cid';
 import { faultsOf } from '../../backup/damage.ts';
-import type { Contents, MadeBlocks } from '../../backup/stored-dags.ts';
+import type { Contents, RewrittenBlocks } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Upload } from '../../client/index.ts';
 import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
@@ -15,7 +15,7 @@ const partBytesMin = 256 * 1024;
 
 export interface Dags {
   readonly roots: readonly CID[];
-  readonly made?: MadeBlocks;
+  readonly rewrittenBlocks?: RewrittenBlocks;
   /** For the bar and for errors. */
   readonly shown: string;
 }
@@ -41,11 +41,11 @@ async function* partsOf(blocks: AsyncIterable<Block>): AsyncGenerator<Uint8Array
 /** Throws `damaged` if the target lacks a block. The agent then keeps nothing of the CAR. */
 export async function uploadDags<T>(
   { dags, repository }: Contents,
-  { roots, made, shown }: Dags,
+  { roots, rewrittenBlocks, shown }: Dags,
   io: Io,
   send: SendCar<T>,
 ): Promise<T> {
-  const { bytes, blocks, isWhole } = await dags.select(roots, made);
+  const { bytes, blocks, isWhole } = await dags.select(roots, rewrittenBlocks);
   const loss = (): AgentError => {
     const why = firstOf(faultsOf(repository), 3) || 'no backup has saved them';
     return new AgentError('damaged', `the backup lacks blocks of ${shown}: ${why}`);

@@ -28,7 +28,7 @@ function adviceOn({ reason, code, message, url }: ClientError): string {
 }
 
 /** Anything but an error of the client is returned as it is. */
-export function explained(thrown: unknown): unknown {
+export function explainFailure(thrown: unknown): unknown {
   if (!(thrown instanceof ClientError)) return thrown;
   const { code, reason } = thrown;
   const message = `${thrown.message}${adviceOn(thrown)}`;

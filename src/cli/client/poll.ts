@@ -5,7 +5,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError, type ErrorCode } from '../../base/error.ts';
 import { ExitError } from '../exit-code.ts';
-import { explained } from './failure.ts';
+import { explainFailure } from './failure.ts';
 
 const pollMs = 300;
 
@@ -21,7 +21,7 @@ const passing: readonly ErrorCode[] = [
 
 /** Whether the error is transient, so that a retry may succeed. */
 export function passes(error: unknown): boolean {
-  const thrown = explained(error);
+  const thrown = explainFailure(error);
   if (thrown instanceof ExitError) return thrown.exit === 'no agent';
   return thrown instanceof AgentError && passing.includes(thrown.code);
 }

@@ -11,7 +11,7 @@ import { keyExamples, keyExports } from '../../wording/s3-key-text.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, nodeFlags, parseWholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
-import { fitted } from '../terminal.ts';
+import { wrapForTerminal } from '../terminal.ts';
 
 const pageLimit = 1000;
 const lastDefault = 30;
@@ -54,7 +54,11 @@ async function create({ client, io, options, print, json }: Context): Promise<vo
   print(made, () => (s3 ? keyExports(made) : `${made.token}\n`));
   const end = made.expiresAt === null ? 'never expires' : `expires at ${made.expiresAt}`;
   if (!json)
-    io.err(fitted(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`));
+    io.err(
+      wrapForTerminal(
+        `API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`,
+      ),
+    );
   if (!json && s3) io.err(keyExamples(made));
   else if (!json && only !== undefined) io.err(exampleOf(client.url, only, scope));
 }

@@ -9,7 +9,7 @@ import { present } from '../../base/assert.ts';
 import { makeBackup, restore, verify } from '../backup/file-backup.ts';
 import type { BackupOptions, RestoreOptions } from '../backup/options.ts';
 import type { Run } from '../command.ts';
-import { type Outcome, runAndReport, withConnection } from '../connection.ts';
+import { type CommandOutcome, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import { versionsAdvice } from '../help-texts.ts';
 import type { Io } from '../io.ts';
@@ -59,7 +59,7 @@ async function runBackup(
   words: readonly string[],
   options: BackupOptions,
   io: Io,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const [first, second] = words;
   const takes = (form: string, ...taken: (keyof BackupOptions)[]): void =>
     takesOnly(`backup ${form}`, taken, backupFlags, options);
@@ -109,7 +109,7 @@ async function runRestore(
   file: string | undefined,
   options: RestoreOptions,
   io: Io,
-): Promise<Outcome> {
+): Promise<CommandOutcome> {
   const takes = (form: string, ...taken: (keyof RestoreOptions)[]): void =>
     takesOnly(`restore ${form}`, taken, restoreFlags, options);
   if (file?.startsWith('@') && options.from === undefined && !existsSync(file))

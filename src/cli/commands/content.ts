@@ -35,7 +35,7 @@ import { guardStored, guardStream, guardTree, withSecretOption } from '../publis
 import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
 import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
-import { columns, widthOf, wrapped } from '../terminal.ts';
+import { columns, widthOf, wrapText } from '../terminal.ts';
 import { unpreservedText } from '../unpreserved.ts';
 import { type UploadOptions, upload, uploadCars, uploadStream } from '../upload.ts';
 import { wantedText } from './pin.ts';
@@ -165,7 +165,7 @@ async function store(
     const what = `${count}, ${sizeOf(added.bytes)}, ${copies}`;
     const line = `${given}  ${clean(added.name)}  ${what}`;
     const fits = widthOf(line) <= (columns() ?? Number.POSITIVE_INFINITY);
-    return `${fits ? line : wrapped(line.replace('  ', '\n  '))}\n${others.join('')}${marked}`;
+    return `${fits ? line : wrapText(line.replace('  ', '\n  '))}\n${others.join('')}${marked}`;
   });
 }
 

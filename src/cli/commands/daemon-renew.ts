@@ -6,7 +6,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import type { Daemon } from '../../client/index.ts';
 import { chainArchives } from '../../wire/chain-archives.ts';
 import { renewalText } from '../../wording/chain-text.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { inDaemonRound } from '../daemon-round.ts';
@@ -38,7 +38,7 @@ async function order(context: Context, node: Node, keep: boolean): Promise<Daemo
   try {
     return await client.renewDaemon({ type: 'lotus', node, body });
   } catch (thrown) {
-    const error = explained(thrown);
+    const error = explainFailure(thrown);
     if (!(error instanceof AgentError && error.code === 'needs-confirmation')) throw thrown;
     const problem = `${error.message}${options.all ? ', on every member' : ''}`;
     // The agent downloads from an archive only once the order names it.
@@ -78,7 +78,7 @@ async function renew(context: Context, node: Node, say: Say, keep = false): Prom
     await wait(pollMs);
     view = await context.client.getDaemon({ type: 'lotus', node }).catch((thrown: unknown) => {
       if (!passes(thrown)) throw thrown;
-      silence = explained(thrown);
+      silence = explainFailure(thrown);
       return null;
     });
   }

@@ -6,7 +6,7 @@ import { asAgentError, errorText } from '../../base/error.ts';
 import { type AgentEvent, ClientError, type EventPage } from '../../client/index.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import { type EventNames, eventText } from '../../wording/event-text.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
@@ -82,7 +82,7 @@ interface Following {
   readonly isWanted: () => boolean;
 }
 
-const whyOf = (thrown: unknown): string => clean(errorText(explained(thrown)));
+const whyOf = (thrown: unknown): string => clean(errorText(explainFailure(thrown)));
 
 async function follow(options: Options, following: Following): Promise<void> {
   const { ask, show, mayPass, onLost, isWanted } = following;

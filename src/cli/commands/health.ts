@@ -6,7 +6,7 @@ import { daemonStateLabel, daemonTitle } from '../../wording/daemon-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, filledTables, sizeOf, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { healthCells } from './status.ts';
 
 type Row = Pick<Member, 'name' | 'role' | 'state' | 'health' | 'score' | 'lastSeenMs'>;
@@ -88,7 +88,7 @@ export function addHealthCommand(program: Command, act: Act): void {
         }
         const member = await client.getMember({ name: node });
         if (member.name !== node) throw new ExitError('failure', 'another member answered');
-        print(member, () => wrapped(oneText(member)));
+        print(member, () => wrapText(oneText(member)));
       }),
     );
 }

@@ -11,7 +11,7 @@ import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { shutOutText } from '../shut-out-text.ts';
 import { firstOf, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 const usersShownMax = 3;
 
@@ -65,7 +65,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
         io.err(`  bellwether join ${io.watched && io.screen ? made.token : 'TOKEN'}\n`);
         if (programText() !== 'bellwether')
           io.err('In a checkout, `node dist/bellwether.mjs` stands for `bellwether`.\n');
-        if (isOnlyLocal(made.token)) io.err(wrapped(`The token ${onlyLoopbackText}.\n`));
+        if (isOnlyLocal(made.token)) io.err(wrapText(`The token ${onlyLoopbackText}.\n`));
         print(made, () => (io.watched && io.screen ? '' : `${made.token}\n`));
       }),
     );
@@ -132,7 +132,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
         const body = { reason: options.reason as string | undefined };
         const done = await client.revokeMember({ name, body });
         const removed = `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`;
-        print(done, () => removed + wrapped(shutOutText()));
+        print(done, () => removed + wrapText(shutOutText()));
       }),
     );
 }

@@ -33,7 +33,7 @@ import {
 } from '../service-unit.ts';
 import { giveFolder } from '../service-user.ts';
 import { clean } from '../table.ts';
-import { fitted, wrapped } from '../terminal.ts';
+import { wrapForTerminal, wrapText } from '../terminal.ts';
 import { runAgent, withAgentOptions } from './agent.ts';
 
 interface FolderOptions {
@@ -69,7 +69,7 @@ async function init(options: FolderOptions, io: Io): Promise<number> {
       io.out(`${JSON.stringify({ ok: true, name, role: 'master', clusterId, peerId, data })}\n`);
     else
       io.out(
-        fitted(
+        wrapForTerminal(
           `${name} is the first master of cluster ${clusterId}; everything is in ${data}\n` +
             howToStart(data),
         ),
@@ -203,18 +203,20 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
       onMaybeUsed: () => {
         keepsKey = true;
       },
-      onRetry: (why) => io.err(wrapped(`bellwether: ${clean(why)}; trying again\n`)),
+      onRetry: (why) => io.err(wrapText(`bellwether: ${clean(why)}; trying again\n`)),
     });
     const { name, role, zone: certified, clusterId } = joined;
     if (json) io.out(`${JSON.stringify({ ok: true, ...joined, data })}\n`);
     else
       io.out(
-        fitted(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`),
+        wrapForTerminal(
+          `${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`,
+        ),
       );
     if (rank !== 0 && rank !== certifiedRank)
-      io.err(wrapped(otherRankText(joined, rank, certifiedRank)));
+      io.err(wrapText(otherRankText(joined, rank, certifiedRank)));
     const lines = setup === undefined ? [] : linesToAdd(role, setupOf(config), setup);
-    if (lines.length > 0) io.err(`${wrapped(lackingText)}${lines.join('\n')}\n`);
+    if (lines.length > 0) io.err(`${wrapText(lackingText)}${lines.join('\n')}\n`);
     return name;
   } catch (thrown) {
     if (!keepsKey) removeMade(made);
@@ -230,7 +232,10 @@ function reportJoined(name: string, token: string, config: Config, json: boolean
   const { role, zone, data } = config;
   const joined = { ok: true, name, role, zone, clusterId, data, joinedBefore: true };
   if (json) io.out(`${JSON.stringify(joined)}\n`);
-  else io.out(fitted(`${name} has joined cluster ${clusterId} already; the token was not used\n`));
+  else
+    io.out(
+      wrapForTerminal(`${name} has joined cluster ${clusterId} already; the token was not used\n`),
+    );
 }
 
 type AgentOptions = Readonly<Record<string, unknown>>;
@@ -261,7 +266,7 @@ export async function joinAndStart(
   if (start) return runAgent(agent, io);
   rememberFlags(config, flags);
   writeDaemonsRecord(data, record);
-  if (!json) io.out(fitted(howToStart(data)));
+  if (!json) io.out(wrapForTerminal(howToStart(data)));
   return exitCodes.ok;
 }
 

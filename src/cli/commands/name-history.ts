@@ -6,7 +6,7 @@ import { ifRefused } from '../listings.ts';
 import { shellArgument } from '../program-name.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { filesUntil } from './public.ts';
 
 type Version = NameHistory['versions'][number];
@@ -42,7 +42,7 @@ function strandedText({ name, stranded = [] }: NameHistory): string {
   const rows = stranded.map(({ version, cid, pinnedAt }) => [version, cid, pinnedAt]);
   return [
     '\n',
-    wrapped('Stranded states, whose later edits are lost. They are possibly unacknowledged:\n'),
+    wrapText('Stranded states, whose later edits are lost. They are possibly unacknowledged:\n'),
     tableOf(['VERSION', 'CID', 'PINNED'], rows),
     `To take one: bellwether name rollback ${name} --to VERSION\n`,
     'To discard one: bellwether pin rm CID\n',
@@ -64,7 +64,7 @@ function adviceOn({ name, versions }: NameHistory, path: string): string {
   if (earlier === undefined) return '';
   const words = [`@${name}:${earlier.version}${path}`, `@${name}${path}`];
   const command = clean(`bellwether cp ${words.map(shellArgument).join(' ')}`);
-  return wrapped(`To put version ${earlier.version} back: ${command}\n`);
+  return wrapText(`To put version ${earlier.version} back: ${command}\n`);
 }
 
 /** Agents before release 0.5 can't say what changed. */

@@ -7,7 +7,7 @@ import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { userAtHost } from './operation.ts';
 
 type Step = 'addNetworkKey' | 'switchNetworkKey' | 'retireNetworkKeys';
@@ -38,7 +38,7 @@ function rotationText({ secretKeptFor }: NetworkKeys): string {
   const secret = secretKeptFor
     ? `ipfs-cluster keeps its secret until you upgrade ${listOf(secretKeptFor)} and rotate again.`
     : 'So do managed ipfs-cluster peers, with a new secret.';
-  return wrapped(
+  return wrapText(
     `\nOnce members send the new key, managed private kubos restart with it in turn. ${secret} ` +
       'Until then, whoever has the old key can read from them. ' +
       `\`${programText()} daemon ls --all\` shows the pending restarts. ` +

@@ -24,7 +24,7 @@ import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 const drainMsDefault = 600_000;
 
@@ -145,7 +145,7 @@ async function drain({ client, args: [given], options, print }: Context): Promis
   const body = { owner: userAtHost(), reason };
   const begun = await client.drainMember({ name, body });
   const state = waits === undefined ? begun : await untilDrained(client, begun, limitMs);
-  print(state, () => wrapped(drainText(state)));
+  print(state, () => wrapText(drainText(state)));
 }
 
 /** Marks a drain that `leave` started, as opposed to one that an operator requested. */
@@ -225,7 +225,7 @@ async function safeToStop({ client: agents, options, print, json }: Context): Pr
   const short = answer.pinsBound
     ? `Start it again soon: ${boundText(answer.pinsBound)} to keep the minimum meanwhile.\n`
     : '';
-  print(answer, () => wrapped(`this node may stop${isReserved ? turn : ''}\n${short}`));
+  print(answer, () => wrapText(`this node may stop${isReserved ? turn : ''}\n${short}`));
 }
 
 async function forget({ client, args: [name = ''], options, print }: Context): Promise<void> {
@@ -244,7 +244,7 @@ async function forget({ client, args: [name = ''], options, print }: Context): P
   const more =
     'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
     `also, on a master: \`${programText()} revoke ${done.peerId}\``;
-  print(done, () => wrapped(`${name} is forgotten\n${lost}${more}\n${shutOutText()}`));
+  print(done, () => wrapText(`${name} is forgotten\n${lost}${more}\n${shutOutText()}`));
 }
 
 function addMemberCommands(program: Command, act: Act): void {

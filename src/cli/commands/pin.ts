@@ -20,7 +20,7 @@ import { progressColumns } from '../progress.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
-import { shortened, wrapped } from '../terminal.ts';
+import { shortenMiddle, wrapText } from '../terminal.ts';
 import { markAsAsked } from './public.ts';
 import { addUpkeepCommands } from './upkeep.ts';
 
@@ -101,7 +101,7 @@ export function pinText(pin: Pin): string {
   const isArriving = pin.copies.some(({ status }) => providerIn(status?.source) !== null);
   const hint = pin.verified === 0 && !isArriving ? profileHint(pin) : '';
   return (
-    wrapped(head + hint) +
+    wrapText(head + hint) +
     tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows)
   );
 }
@@ -198,11 +198,11 @@ async function watchCopies(context: Context, written: PinWritten): Promise<Pin> 
   const told = { text: '', atMs: -Infinity, obstacle: '' };
   const tell = (pin: Pin): void => {
     const obstacle = obstacleOf(pin) ?? told.obstacle;
-    if (obstacle !== told.obstacle) io.err(erase + wrapped(`bellwether: ${clean(obstacle)}\n`));
+    if (obstacle !== told.obstacle) io.err(erase + wrapText(`bellwether: ${clean(obstacle)}\n`));
     told.obstacle = obstacle;
     const text = progressText(pin);
     const atMs = performance.now();
-    if (io.watched) io.err(`${erase}${shortened(text, progressColumns())}`);
+    if (io.watched) io.err(`${erase}${shortenMiddle(text, progressColumns())}`);
     else if (text !== told.text && atMs - told.atMs >= tellEveryMs) {
       io.err(`${text}\n`);
       Object.assign(told, { text, atMs });
@@ -281,7 +281,7 @@ export function addPinCommands(program: Command, act: Act): void {
           const copies =
             limitMs > 0 ? `, ${plural(now?.verified ?? 0, 'copy', 'copies')} verified` : '';
           const text = `pinned ${done.cid}, version ${done.version}${copies}\n`;
-          return wrapped(now === null ? text : text + surprisesText(now)) + marked;
+          return wrapText(now === null ? text : text + surprisesText(now)) + marked;
         });
       }),
     );

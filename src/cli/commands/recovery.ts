@@ -14,7 +14,7 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { askLine } from '../prompt.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */
 const beginMsMax = 60_000;
@@ -75,7 +75,7 @@ async function recover(options: Options, io: Io) {
   return withAgentClient(options, io, async (agents) => {
     const client = await firstAnswering(agents);
     const plan = await client.getRecoveryPlan({}, { timeoutMs: planMsMax });
-    if (!options.json) io.err(wrapped(planText(plan)));
+    if (!options.json) io.err(wrapText(planText(plan)));
     if (plan.quorum)
       throw new ExitError(
         'refused',

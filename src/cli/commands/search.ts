@@ -18,7 +18,7 @@ import { parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { createStatusLine } from '../progress.ts';
 import { clean, filledTables, sizeOf } from '../table.ts';
-import { labelled, wrapped } from '../terminal.ts';
+import { labelled, wrapText } from '../terminal.ts';
 
 const waitMsMax = 3_600_000;
 
@@ -81,7 +81,7 @@ async function search(context: Context): Promise<void> {
   const first = await ask();
   const answer = waits ? await completed(context, first, ask) : first;
   const advice = answer.incomplete && !waits ? '. With --wait, search waits for the index' : '';
-  if (answer.notice !== null) io.err(wrapped(`bellwether: ${clean(answer.notice)}${advice}\n`));
+  if (answer.notice !== null) io.err(wrapText(`bellwether: ${clean(answer.notice)}${advice}\n`));
   print(answer, () => hitsText(answer.hits));
   if (answer.incomplete && waits) exit(exitCodes['not now']);
 }

@@ -8,7 +8,7 @@ import type { Act, Context } from '../command.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { clean, tableOf } from '../table.ts';
-import { fitted } from '../terminal.ts';
+import { wrapForTerminal } from '../terminal.ts';
 
 const weekMs = 7 * 86_400_000;
 const lifetimeMsMax = shareSecondsMax * 1000;
@@ -29,7 +29,7 @@ async function create(context: Context): Promise<void> {
   // Only the link goes to standard output, so that a script can capture it.
   print(made, () => `${made.url ?? made.urlPath}\n`);
   if (json) return;
-  io.err(fitted(`Share ${made.id} ends at ${made.expiresAt}. Its link is shown once.\n`));
+  io.err(wrapForTerminal(`Share ${made.id} ends at ${made.expiresAt}. Its link is shown once.\n`));
   if (made.url === null)
     io.err(
       'No public gateway is known. Start an agent with --gateway-port, and open that path there.\n',

@@ -24,7 +24,7 @@ import type { Io } from '../io.ts';
 import { nodeFlags } from '../option-values.ts';
 import { type Check, checkCodes, checkLine, checkOf, failedCheck } from '../status-check.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
-import { fieldsText, wrapped } from '../terminal.ts';
+import { fieldsText, wrapText } from '../terminal.ts';
 
 /** Nagios gives up on a check after 10 s. */
 const checkMsMax = 8000;
@@ -289,7 +289,7 @@ export function addStatusCommands(program: Command, act: Act): void {
         const answer = await client.getLeader();
         if (answer.leader === null)
           throw new ExitError('no leader', await leaderlessText(json ? null : client, answer));
-        print(answer, () => wrapped(leaderText(answer)));
+        print(answer, () => wrapText(leaderText(answer)));
       }),
     );
 }

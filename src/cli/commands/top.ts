@@ -9,7 +9,7 @@ import { alertText, notableEvents } from '../../wording/event-text.ts';
 import type { Act, Context } from '../command.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { eventLine } from './events.ts';
 import { healthCells, quorumText, stateText } from './status.ts';
 
@@ -77,9 +77,9 @@ async function top({ client, print }: Context): Promise<void> {
     );
     const events = notableEvents(history.events, history, eventsShown);
     return [
-      `${incidentsText(status.incidents)}${wrapped(summaryOf(status).map(clean).join('\n'))}\n`,
+      `${incidentsText(status.incidents)}${wrapText(summaryOf(status).map(clean).join('\n'))}\n`,
       tableOf(['NAME', 'ROLE', 'STATE', 'SCORE', 'CPU', 'MEMORY', 'DISK', 'DAEMONS'], rows),
-      `${wrapped(alarms.map(clean).join('\n')) || 'no alert is firing'}\n`,
+      `${wrapText(alarms.map(clean).join('\n')) || 'no alert is firing'}\n`,
       events
         .toReversed()
         .map((event) => eventLine(event, history))

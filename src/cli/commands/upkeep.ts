@@ -21,7 +21,7 @@ import { parseWholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { askLine } from '../prompt.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
-import { shortened, wrapped } from '../terminal.ts';
+import { shortenMiddle, wrapText } from '../terminal.ts';
 
 /** A little more than the agent waits for a node. */
 const patient = { timeoutMs: 660_000 };
@@ -72,10 +72,10 @@ function usageText({ nodes, labels }: Usage, { members, replication }: Status): 
   const byName = members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const moving = replication?.rebalance && rebalanceText(replication.rebalance);
   const table =
-    tableOf(headings, byName.map(rowOf)) + (moving ? wrapped(`\nRebalancing: ${moving}\n`) : '');
+    tableOf(headings, byName.map(rowOf)) + (moving ? wrapText(`\nRebalancing: ${moving}\n`) : '');
   if (labels.length === 0) return table;
   const rows = labels.map(({ key, value, pins, bytes, bytesWithCopies }) => [
-    shortened(`${key}=${value}`, labelColumnsMax),
+    shortenMiddle(`${key}=${value}`, labelColumnsMax),
     String(pins),
     sizeOf(bytes),
     sizeOf(bytesWithCopies),
@@ -91,11 +91,11 @@ function oldVersionsTable({ oldVersions }: Usage): string {
     String(versions),
     sizeOf(bytes),
   ]);
-  return `\n${tableOf(['NAME', 'OLD VERSIONS', 'EXTRA SIZE'], rows)}${wrapped(`\n${text}\n`)}`;
+  return `\n${tableOf(['NAME', 'OLD VERSIONS', 'EXTRA SIZE'], rows)}${wrapText(`\n${text}\n`)}`;
 }
 
 const agrees = async ({ io }: Context, question: string): Promise<boolean> =>
-  /^y(es)?$/i.test((await askLine(io, wrapped(`${question} [y/N] `))) ?? '');
+  /^y(es)?$/i.test((await askLine(io, wrapText(`${question} [y/N] `))) ?? '');
 
 type Collected = CollectedGarbage['nodes'][number];
 
@@ -119,7 +119,7 @@ async function collect(context: Context): Promise<void> {
     return leftInKubo ? `unpinned ${what}, which kubo still keeps` : `freed ${what}`;
   });
   if (nodes.some(({ leftInKubo }) => leftInKubo))
-    io.err(wrapped("bellwether: --yes also runs the garbage collection of a user's kubo\n"));
+    io.err(wrapText("bellwether: --yes also runs the garbage collection of a user's kubo\n"));
 }
 
 async function verifyNode({ client, io, print, exit }: Context, name: string): Promise<void> {
@@ -142,7 +142,7 @@ function damageText({ damage }: VerifiedCopies): string {
   if (damage === undefined) return '';
   const lines = [...damage.paths, ...(damage.isComplete ? [] : ['and perhaps more'])];
   const list = lines.map((line) => `  ${clean(line)}\n`).join('');
-  return `\nNo running node has all blocks of:\n${list}${wrapped(`${damage.advice}\n`)}`;
+  return `\nNo running node has all blocks of:\n${list}${wrapText(`${damage.advice}\n`)}`;
 }
 
 async function verify(context: Context): Promise<void> {

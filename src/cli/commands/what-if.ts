@@ -9,7 +9,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { repeated } from '../option-values.ts';
 import { clean, sizeOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 function outcomeText(outcome: LossOutcome): string {
   const { lose, alreadyDown, quorum, leader, failureTolerance, pins, pinsBelowMin } = outcome;
@@ -62,7 +62,7 @@ async function whatIf({ client, args, options, print }: Context): Promise<void> 
       "name what is lost: 'what-if lose NAME...' or 'what-if --zone ZONE'",
     );
   const outcome = await client.whatIf({ lose, zone });
-  print(outcome, () => wrapped(outcomeText(outcome)));
+  print(outcome, () => wrapText(outcomeText(outcome)));
 }
 
 export function addWhatIfCommand(program: Command, act: Act): void {
@@ -85,7 +85,7 @@ export function addWhatIfCommand(program: Command, act: Act): void {
       act(async ({ client, options, print }) => {
         const { bytes, zone, tag } = options as InputOf<'whatIfAdded'>;
         const outcome = await client.whatIfAdded({ bytes, zone, tag });
-        print(outcome, () => wrapped(arrivalText(outcome)));
+        print(outcome, () => wrapText(arrivalText(outcome)));
       }),
     );
 }

@@ -5,7 +5,7 @@ import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
 import { voteRefusalText, whyNotSentence, whyNotText } from '../../wording/election-text.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 
 type NameOf = (peer: string) => string;
 
@@ -31,7 +31,7 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
     agrees ? 'A recount of the stored votes agrees.' : `A RECOUNT DISAGREES: it says ${recount}.`,
   ];
   const rows = others.map(({ peer, code }) => [nameOf(peer), whyNotText(code)]);
-  return `${wrapped(lines.join('\n'))}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
+  return `${wrapText(lines.join('\n'))}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
 }
 
 function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {
@@ -62,7 +62,7 @@ async function whyNot({ client, args: [name = ''], print }: Context): Promise<vo
   const { members } = await client.getStatus();
   const member = members.find((one) => one.name === name) ?? { name, state: 'alive' };
   const leader = members.find(({ peerId }) => peerId === answer.winner)?.name ?? answer.winner;
-  print(answer, () => wrapped(`${whyNotSentence(member, { ...answer, leader })}\n`));
+  print(answer, () => wrapText(`${whyNotSentence(member, { ...answer, leader })}\n`));
 }
 
 export function addWhyCommands(program: Command, act: Act): void {
@@ -91,7 +91,7 @@ export function addWhyCommands(program: Command, act: Act): void {
         // The agent names the mistake in a term that is no number.
         const account = await client.explainElection({ term: term as unknown as number });
         const nameOf = await namesOf(client);
-        print(account, () => wrapped(termText(account, nameOf)));
+        print(account, () => wrapText(termText(account, nameOf)));
       }),
     );
   why

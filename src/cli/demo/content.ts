@@ -21,18 +21,18 @@ import { pinOf, until } from './wait.ts';
 /** A folder with at most this many entries gets one pin per entry. */
 const partsMax = 16;
 
-export interface Part {
+export interface DemoPart {
   readonly path: string;
   readonly name: string;
   readonly tree: Tree;
 }
 
-export interface PinnedPart extends Part {
+export interface PinnedPart extends DemoPart {
   readonly cid: string;
 }
 
 /** What is to be added; refuses a PATH without a file in it. */
-export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
+export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<DemoPart[]> {
   const tree = await localTreeOf(path);
   if (tree.files === 0) throw new ExitError('not found', `${path}: there is no file in it`);
   for (const each of tree.skipped) io.err(`left out ${clean(each)}: a link or a device\n`);
@@ -40,7 +40,7 @@ export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Pa
   const skipped = new Set(tree.skipped);
   const entries = tree.isFolder ? readdirSync(path).filter((each) => !skipped.has(each)) : [];
   if (entries.length === 0 || entries.length > partsMax) return [{ path, name, tree }];
-  const parts: Part[] = [];
+  const parts: DemoPart[] = [];
   for (const entry of entries.sort()) {
     const below = join(path, entry);
     parts.push({ path: below, name: entry, tree: await localTreeOf(below) });
@@ -50,7 +50,7 @@ export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Pa
 
 export async function addParts(
   client: Client,
-  parts: readonly Part[],
+  parts: readonly DemoPart[],
   policy: { min: number; max: number; index?: boolean },
 ): Promise<{ pins: PinnedPart[]; acceptedMs: number }> {
   const pins: PinnedPart[] = [];
@@ -64,7 +64,7 @@ export async function addParts(
 }
 
 /** Whether every copy that the leader allocated is verified. */
-export const settled = (pin: Pin): boolean =>
+export const isReplicated = (pin: Pin): boolean =>
   hasCopies(pin) && (pin.verified ?? 0) >= Math.min(pin.max, pin.allocations.length);
 
 /** Waits until `enough` holds for each pin (default: all allocated copies are verified). */
@@ -72,7 +72,7 @@ export async function waitForPins(
   node: () => LocalNode,
   cids: readonly string[],
   deadlineMs: number,
-  enough: (pin: Pin) => boolean = settled,
+  enough: (pin: Pin) => boolean = isReplicated,
 ): Promise<Pin[]> {
   const reports: Pin[] = [];
   for (const cid of new Set(cids))

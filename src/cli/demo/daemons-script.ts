@@ -9,7 +9,7 @@ import type { Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
 import type { Io } from '../io.ts';
-import { addParts, demoPartsOf, type Part, waitForPins } from './content.ts';
+import { addParts, type DemoPart, demoPartsOf, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
 import type { DemoOptions } from './harness.ts';
 import { onStage, reportScript, type Stage } from './harness.ts';
@@ -171,7 +171,7 @@ async function checkForeign(node: LocalNode, foreign: Foreign) {
 async function perform(
   stage: Stage,
   foreign: Foreign,
-  parts: readonly Part[],
+  parts: readonly DemoPart[],
   say: (text: string) => void,
 ) {
   const { cluster } = stage;

@@ -14,8 +14,8 @@ import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { createStatusLine } from '../progress.ts';
 import { sizeOf, tableOf } from '../table.ts';
-import { fitted } from '../terminal.ts';
-import { addParts, demoPartsOf, type Part, settled } from './content.ts';
+import { wrapForTerminal } from '../terminal.ts';
+import { addParts, type DemoPart, demoPartsOf, isReplicated } from './content.ts';
 import { workingDaemons } from './daemons-script.ts';
 import { type DemoOptions, nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
@@ -78,7 +78,7 @@ async function daemonsOfAll({ cluster, waitFor }: Stage): Promise<Daemon[][]> {
 /** Adds the parts, and returns their pins once every allocated copy is verified. */
 async function store(
   { cluster, leader, waitFor }: Stage,
-  parts: readonly Part[],
+  parts: readonly DemoPart[],
   policy: { readonly max: number; readonly index: boolean },
 ): Promise<Pin[]> {
   const node = cluster.node(leader.name);
@@ -95,7 +95,7 @@ async function store(
   for (const cid of cids) {
     const pin = await waitFor({ name, detail: () => 'verifying the copies' }, async () => {
       const now = await pinOf(node, cid);
-      return now !== null && settled(now) ? now : null;
+      return now !== null && isReplicated(now) ? now : null;
     });
     stored.push(pin);
   }
@@ -130,10 +130,14 @@ async function linksText(stage: Stage): Promise<string> {
   ].join('');
 }
 
-const filesIn = (parts: readonly Part[]): number =>
+const filesIn = (parts: readonly DemoPart[]): number =>
   parts.reduce((sum, { tree }) => sum + tree.files, 0);
 
-function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite | null): string {
+function storedText(
+  parts: readonly DemoPart[],
+  pins: readonly Pin[],
+  site: DemoSite | null,
+): string {
   const size = sizeOf(parts.reduce((sum, { tree }) => sum + tree.bytes, 0));
   const verified = Math.min(...pins.map((pin) => pin.verified ?? 0));
   return (
@@ -143,7 +147,11 @@ function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite
 }
 
 /** Waits for the index, and returns a search. */
-async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean): Promise<string> {
+async function searchText(
+  stage: Stage,
+  parts: readonly DemoPart[],
+  areOwn: boolean,
+): Promise<string> {
   const words = areOwn ? searchWordsOf(parts) : manualQuestion;
   // The viewer's model is then loaded when the walk-through searches.
   const node = viewerOf(stage, stage.leader).name;
@@ -154,7 +162,7 @@ async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean)
 /** Stores and publishes the files, and shows what came of it. */
 async function fill(
   stage: Stage,
-  parts: readonly Part[],
+  parts: readonly DemoPart[],
   options: DemoOptions,
   own: Io,
 ): Promise<void> {
@@ -182,8 +190,8 @@ async function fill(
     const nodes = nodeRows(cluster);
     own.out(`${JSON.stringify({ ok: true, nodes, leader, pins, site, s3Url })}\n`);
   } else {
-    own.out(fitted(storedText(parts, pins, site)));
-    const summary = fitted(await searchText(stage, parts, areOwn));
+    own.out(wrapForTerminal(storedText(parts, pins, site)));
+    const summary = wrapForTerminal(await searchText(stage, parts, areOwn));
     const kubo = inKubo ? `\n${kuboText(stage, pins)}` : '';
     own.out(`${summary}${kubo}`);
   }
@@ -202,7 +210,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
   const say = (text: string): void => own.err(`${text}\n`);
   try {
     await onStage({ ...options, bytes, usualPorts: true, say, progress }, own, async (stage) => {
-      if (!options.json) own.out(fitted(await linksText(stage)));
+      if (!options.json) own.out(wrapForTerminal(await linksText(stage)));
       await fill(stage, parts, options, own).catch((thrown: unknown) => {
         // The export line invites the user to kill the leader at once.
         const isInvited = !options.json && stage.cluster.nodes.some((node) => !node.alive());

@@ -10,8 +10,8 @@ import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
 import {
   addParts,
+  type DemoPart,
   demoPartsOf,
-  type Part,
   type PinnedPart,
   sameBack,
   waitForPins,
@@ -37,7 +37,7 @@ const caughtUpMsMax = 20_000;
 
 const rounded = (ms: number): number => Math.round(ms * 10) / 10;
 
-async function replicate(stage: Stage, parts: readonly Part[]) {
+async function replicate(stage: Stage, parts: readonly DemoPart[]) {
   const leader = stage.cluster.node(stage.leader.name);
   const { pins, acceptedMs } = await addParts(leader.client(), parts, copies);
   const cids = pins.map(({ cid }) => cid);
@@ -109,7 +109,7 @@ async function checkLeecher(
 /** Runs the script on a cluster that has a leader; the container testbed uses it too. */
 export async function performFailover(
   stage: Stage,
-  parts: readonly Part[],
+  parts: readonly DemoPart[],
   say: (text: string) => void,
 ) {
   const { pins, told: replication } = await replicate(stage, parts);

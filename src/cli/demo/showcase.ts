@@ -2,8 +2,8 @@
 import { plural } from '../../base/words.ts';
 import type { FileHits } from '../../client/index.ts';
 import { clean } from '../table.ts';
-import { linesWithin, shortened, wrapped } from '../terminal.ts';
-import type { Part } from './content.ts';
+import { linesWithin, shortenMiddle, wrapText } from '../terminal.ts';
+import type { DemoPart } from './content.ts';
 import type { Stage } from './harness.ts';
 
 export const manualQuestion = 'recovery from a lost machine';
@@ -12,7 +12,7 @@ const lineColumns = 79;
 const nameColumnsMax = 48;
 
 /** The words in the name of the first file. */
-export function searchWordsOf([first]: readonly Part[]): string {
+export function searchWordsOf([first]: readonly DemoPart[]): string {
   const file = first?.tree.items.find(({ type }) => type === 'file')?.path || first?.name || '';
   const words = file.replace(/\.\w+$/, '').match(/[\p{L}\p{N}]+/gu);
   return words?.slice(-4).join(' ') ?? 'file';
@@ -49,12 +49,12 @@ export function searchWhenReady(
 
 export function foundText(words: string, { hits, notice }: FileHits): string {
   const lines = hits.map(({ name, path, snippet }) => {
-    const file = shortened(clean(path || name), nameColumnsMax);
+    const file = shortenMiddle(clean(path || name), nameColumnsMax);
     const line = `${file}: ${clean(snippet.replace(/\s+/g, ' '))}`;
     // Whole words are dropped from the end, since a cut in the middle garbles a sentence.
     const [head = '', ...rest] = linesWithin(line, lineColumns - 3);
-    return `  ${shortened(head, lineColumns - 3)}${rest.length > 0 ? '…' : ''}\n`;
+    return `  ${shortenMiddle(head, lineColumns - 3)}${rest.length > 0 ? '…' : ''}\n`;
   });
-  const note = notice === null ? '' : wrapped(`  (${clean(notice)})\n`);
+  const note = notice === null ? '' : wrapText(`  (${clean(notice)})\n`);
   return `A search for "${clean(words)}" finds:\n${lines.join('') || '  nothing\n'}${note}`;
 }

@@ -13,7 +13,7 @@ import {
   type Trust,
 } from '../../client/index.ts';
 import { degradedReasonText } from '../../wording/health-text.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 import { fine, problem } from './machine.ts';
 import { type Measured, roundTripFindings } from './round-trips.ts';
@@ -172,7 +172,7 @@ export async function checkCluster(
   try {
     page = await client.getStatus();
   } catch (thrown) {
-    const { message: detail } = asAgentError(explained(thrown));
+    const { message: detail } = asAgentError(explainFailure(thrown));
     if (!(thrown instanceof ClientError && thrown.reason === 'unreachable'))
       return [problem('agent', detail, 'its log says more, and /readyz what it waits for')];
     const remedy = 'bellwether agent starts one; --url selects another';

@@ -14,7 +14,7 @@ import type { Act } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { checkCluster, isToldBy } from './cluster.ts';
 import { engineFinding } from './engine-advice.ts';
@@ -52,7 +52,7 @@ export function findingsText(findings: readonly Finding[]): string {
   const advice = others
     .filter((one) => one.remedy !== null && !isMissingProgram(one))
     .map(({ what, remedy }) => `${what}: ${remedy}\n`);
-  return [wrapped(problems.join('')), table, wrapped(advice.join(''))].filter(Boolean).join('\n');
+  return [wrapText(problems.join('')), table, wrapText(advice.join(''))].filter(Boolean).join('\n');
 }
 
 function installsText(

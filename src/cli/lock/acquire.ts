@@ -5,7 +5,7 @@ import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import { timetableOf } from '../../locks/rules/timetable.ts';
 import { pause } from '../../system/deadline.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
@@ -90,7 +90,8 @@ export async function acquire(
       if (!waits || !(isBusy || thrown instanceof ExitError || passes(thrown)))
         throw withoutJob(thrown, wanted);
       const kind = thrown instanceof ClientError ? thrown.code : 'lead';
-      if (!told.has(kind)) io.err(`bellwether: ${clean(errorText(explained(thrown)))}; waiting\n`);
+      if (!told.has(kind))
+        io.err(`bellwether: ${clean(errorText(explainFailure(thrown)))}; waiting\n`);
       told.add(kind);
       do await pause(isBusy ? pollMs : 3 * pollMs, stopped);
       while (isBusy && !stopped.aborted && (await isTaken(client, name, stopped)));

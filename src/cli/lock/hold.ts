@@ -4,7 +4,7 @@ import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import { renewalPauseMs, timetableOf } from '../../locks/rules/timetable.ts';
 import { pause } from '../../system/deadline.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
@@ -55,7 +55,7 @@ async function keepRenewing(
       job.renewed(sent);
     } catch (thrown) {
       if (signal.aborted) return failure ?? 'the agent has not confirmed a renewal';
-      failure = errorText(explained(thrown));
+      failure = errorText(explainFailure(thrown));
       if (!(thrown instanceof ClientError && thrown.code === 'conflict')) continue;
       // Another job may run already.
       job.signal('SIGKILL');

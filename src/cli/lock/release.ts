@@ -3,7 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import type { Client } from '../../client/index.ts';
-import { explained } from '../client/failure.ts';
+import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
@@ -39,7 +39,7 @@ export async function release({
     } catch (thrown) {
       if (!passes(thrown) || performance.now() >= endMs) {
         const span = holdMs > 0 ? 'its time to live or its hold' : 'its time to live';
-        const why = clean(errorText(explained(thrown)));
+        const why = clean(errorText(explainFailure(thrown)));
         io.err(`bellwether: the lock ${name} may stay for ${span}: ${why}\n`);
         return;
       }

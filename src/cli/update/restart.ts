@@ -4,7 +4,12 @@ import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import type { Reason } from '../../operations/api.ts';
 import type { UpdateRequest } from '../../operations/update/api.ts';
-import { isRunning, type Outcome, readState, type Staged } from '../../operations/update/state.ts';
+import {
+  isRunning,
+  readState,
+  type Staged,
+  type UpdateOutcome,
+} from '../../operations/update/state.ts';
 import { stopTurnMsMax } from '../../wire/operation-command.ts';
 import { passes } from '../client/poll.ts';
 import { ExitError, type ExitName } from '../exit-code.ts';
@@ -64,7 +69,7 @@ export async function awaitTurn(
   }
 }
 
-export async function awaitOutcome(data: string, staged: Staged): Promise<Outcome> {
+export async function awaitOutcome(data: string, staged: Staged): Promise<UpdateOutcome> {
   const endMs = performance.now() + stopTurnMsMax + staged.readyMs + staged.settleMs;
   let seenMs = performance.now();
   while (performance.now() < endMs) {

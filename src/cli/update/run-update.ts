@@ -20,7 +20,7 @@ import { shortId, updateFolder } from '../../system/release.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { fitted } from '../terminal.ts';
+import { wrapForTerminal } from '../terminal.ts';
 import { install, pruneReleases } from './install.ts';
 import { dataFolderOf } from './launcher.ts';
 import { clearRejection, reportFailure, updateStatus } from './local-agent.ts';
@@ -191,7 +191,7 @@ export async function runUpdate(options: UpdateOptions, io: Io) {
   process.chdir(data);
   const onlyLooks = options.check === true || options.dryRun === true;
   const offer = await reporting(data, onlyLooks, offerOf(settings.source));
-  const say = (text: string): void => io.err(fitted(`${clean(text)}\n`));
+  const say = (text: string): void => io.err(wrapForTerminal(`${clean(text)}\n`));
   const report = await decide({ data, options, settings, running, offer, say });
   const from = { version: running.version, release: running.release };
   return { value: { ...report, release: offer.id, from }, text: `${clean(report.detail)}\n` };

@@ -22,7 +22,7 @@ const windowBytesDefault = 4 * 1024 * 1024;
 const partCostBytes = 1024;
 
 /** A piece of one entry; `path` comes with the first, `last` with the last. */
-export interface Part {
+export interface StreamPart {
   readonly path: string | null;
   /** True for a link too, since neither has content. */
   readonly isDirectory: boolean;
@@ -33,14 +33,14 @@ export interface Part {
 }
 
 type ToReader =
-  | { readonly type: 'part'; readonly part: Part }
+  | { readonly type: 'part'; readonly part: StreamPart }
   | { readonly type: 'end' }
   | { readonly type: 'error'; readonly error: SerializedError };
 type ToWriter =
   | { readonly type: 'credit'; readonly bytes: number }
   | { readonly type: 'progress'; readonly bytes: number };
 
-const costOf = (part: Part): number => partCostBytes + (part.bytes?.buffer.byteLength ?? 0);
+const costOf = (part: StreamPart): number => partCostBytes + (part.bytes?.buffer.byteLength ?? 0);
 
 const turns = createSemaphore(1);
 
@@ -54,7 +54,7 @@ export interface PartWriter {
   /** Waits for credit. Throws `stopped` if the reader has closed the port. */
   ready(): Promise<void>;
   /** Waits for credit and sends. Throws `stopped` if the reader has closed the port. */
-  write(part: Part): Promise<void>;
+  write(part: StreamPart): Promise<void>;
   end(): void;
   fail(thrown: unknown): void;
 }
@@ -87,7 +87,7 @@ export function createPartWriter(
     if (closed) throw new AgentError('stopped', 'the reader of the stream has gone');
   }
 
-  async function write(part: Part): Promise<void> {
+  async function write(part: StreamPart): Promise<void> {
     await ready();
     credit -= costOf(part);
     const moved: Transferable[] = part.bytes === null ? [] : [part.bytes.buffer as ArrayBuffer];
@@ -108,7 +108,7 @@ export function createPartWriter(
 
 export interface PartReader {
   /** The next part, or null at the end; rejects with the writer's error. */
-  next(): Promise<Part | null>;
+  next(): Promise<StreamPart | null>;
   progress(bytes: number): void;
   close(): void;
 }
@@ -137,7 +137,7 @@ export function createPartReader(port: MessagePort, { countsLast = false } = {})
     owedBytes = 0;
   }
 
-  async function next(): Promise<Part | null> {
+  async function next(): Promise<StreamPart | null> {
     grant();
     while (queue.length === 0 && !closed) {
       await new Promise<void>((resolve) => {

@@ -35,7 +35,7 @@ const writeNote = (folder: string, note: StartNote): Promise<void> =>
   writeDurably(notePath(folder), JSON.stringify(note));
 
 /** Checked before the start, because Lotus removes its chain before it opens the source. */
-export function located(source: string): string {
+export function checkedSource(source: string): string {
   if (/^https?:\/\//.test(source)) return source;
   const path = expandHome(source, process.env);
   if (existsSync(path)) return path;
@@ -53,7 +53,7 @@ export async function flagsOfStart(folder: string, note: StartNote, given: Flags
     delete flags[name];
     if (source === '' || note.done.includes(source)) continue;
     pending[name] = source;
-    flags[name] = located(source);
+    flags[name] = checkedSource(source);
   }
   // Without an import this flag would leave the node with no chain.
   if (remove !== undefined && ('import-snapshot' in pending || 'import-chain' in pending))

@@ -6,7 +6,7 @@ import { readStored } from '../../system/stored-file.ts';
 import type { DaemonContext, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { readRenewalNote } from './chain-store.ts';
-import { flagsOfStart, located, readStartNote, type StartNote } from './first-start.ts';
+import { checkedSource, flagsOfStart, readStartNote, type StartNote } from './first-start.ts';
 import { forestConfig, programsIn } from './node-folder.ts';
 import {
   argumentsOf,
@@ -75,7 +75,8 @@ function withRenewal(folder: string, flags: Flags): Flags {
   const renewal = readRenewalNote(folder);
   if (renewal === null || renewal.stage === 'ready') return flags;
   const others = Object.entries(flags).filter(([name]) => !name.startsWith('import-'));
-  const own = renewal.stage === 'import' ? { 'import-snapshot': located(renewal.snapshot) } : {};
+  const own =
+    renewal.stage === 'import' ? { 'import-snapshot': checkedSource(renewal.snapshot) } : {};
   return { ...Object.fromEntries(others), ...own, 'remove-existing-chain': false };
 }
 

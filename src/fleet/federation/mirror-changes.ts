@@ -46,7 +46,7 @@ const addedMax = 10_000;
 export type MirrorNode = Pick<Node, 'self' | 'stores' | 'directory' | 'replica'>;
 
 /** The service to change, and the node whose catalog and right to act justify the changes. */
-export interface Target {
+export interface MirrorTarget {
   readonly client: DaemonClient;
   readonly node: MirrorNode;
 }
@@ -84,7 +84,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   const mayChange = async (node: Pick<Node, 'stores' | 'replica'>): Promise<boolean> =>
     !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
 
-  async function readPin({ client }: Target, cid: string): Promise<ClusterAllocation | null> {
+  async function readPin({ client }: MirrorTarget, cid: string): Promise<ClusterAllocation | null> {
     const record = deps.sightings?.recorder();
     const entry = await ask((signal) => allocation(client, cid, signal));
     if (entry !== null) record?.(entry);
@@ -92,7 +92,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Returns the entry that it has written, if any. */
-  async function post(to: Target, wanted: Wanted): Promise<ClusterAllocation | null> {
+  async function post(to: MirrorTarget, wanted: Wanted): Promise<ClusterAllocation | null> {
     const { client, node } = to;
     const now = await readPin(to, wanted.cid);
     if ((now !== null && !isOurs(now)) || !(await mayChange(node))) return null;
@@ -120,18 +120,21 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     return wanted && { ...wanted, version: value.version };
   }
 
-  const isProved = ({ node }: Target, cid: CidText): Promise<boolean> =>
+  const isProved = ({ node }: MirrorTarget, cid: CidText): Promise<boolean> =>
     deps.proofs.prove(async () => (await node.stores.catalog.query('pins.get', { cid })).value);
 
   /** The service would substitute any other for a peer that is down or whose kubo is full. */
-  async function allocatable({ client }: Target, peers: readonly string[]): Promise<string[]> {
+  async function allocatable(
+    { client }: MirrorTarget,
+    peers: readonly string[],
+  ): Promise<string[]> {
     if (peers.length === 0) return [];
     const there = await ask((signal) => allocatablePeers(client, signal));
     return peers.filter((peer) => there.has(peer));
   }
 
   const mayMove = async (
-    to: Target,
+    to: MirrorTarget,
     known: ClusterAllocation,
     { cid, peers }: Wanted,
   ): Promise<boolean> =>
@@ -172,7 +175,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
    * Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. Returns the
    * entry that it has written, if any.
    */
-  async function add(to: Target, cid: CidText): Promise<ClusterAllocation | null> {
+  async function add(to: MirrorTarget, cid: CidText): Promise<ClusterAllocation | null> {
     // The pin may have been added after the list was read.
     if ((await readPin(to, cid)) !== null) return null;
     const kubo = kuboNow();
@@ -200,7 +203,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
    * allocate. Returns the entry as the service has it then, or null if it can't be made now.
    */
   async function pinAgain(
-    to: Target,
+    to: MirrorTarget,
     wanted: readonly string[],
     entryOn: (peers: readonly string[]) => ClusterAllocation,
   ): Promise<ClusterAllocation | null> {
@@ -218,7 +221,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
 
   /** Leaves the pin on exactly these peers, marked as moving. Returns whether it did. */
   async function setPeers(
-    to: Target,
+    to: MirrorTarget,
     known: ClusterAllocation,
     wanted: Wanted,
     options: ClusterAllocation = known,
@@ -239,7 +242,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
 
   /** Removes what interrupted moves have left. No move may be running. */
   async function removePlaceholders(
-    { client, node }: Target,
+    { client, node }: MirrorTarget,
     cids: readonly string[],
   ): Promise<void> {
     for (const cid of cids)
@@ -247,7 +250,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Changes the peers or the replication factor of one of the mirror's pins. */
-  async function move(to: Target, wanted: Wanted, known: ClusterAllocation): Promise<void> {
+  async function move(to: MirrorTarget, wanted: Wanted, known: ClusterAllocation): Promise<void> {
     if (!(await mayMove(to, known, wanted))) return;
     await deps.announceChange(wanted.cid);
     if (dropsPeer(known, wanted) && !(await setPeers(to, known, wanted))) return;
@@ -255,19 +258,19 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Unpins only a pin that the mirror created and that has a tombstone. Returns whether it did. */
-  async function remove(to: Target, cid: string): Promise<boolean> {
+  async function remove(to: MirrorTarget, cid: string): Promise<boolean> {
     const { value } = await to.node.stores.catalog.query('tombstones.get', { cid });
     return value !== null && unpinOwn(to, cid);
   }
 
   /** Unpins a pin of the mirror's whose holders have no service. Returns whether it did. */
-  async function withdraw(to: Target, cid: CidText): Promise<boolean> {
+  async function withdraw(to: MirrorTarget, cid: CidText): Promise<boolean> {
     if (!(await isProved(to, cid))) return false;
     const wanted = await newest(to.node, cid);
     return wanted !== null && isNowhere(wanted) && unpinOwn(to, cid);
   }
 
-  async function unpinOwn(to: Target, cid: string): Promise<boolean> {
+  async function unpinOwn(to: MirrorTarget, cid: string): Promise<boolean> {
     const { client, node } = to;
     await deps.announceChange(cid);
     const now = await readPin(to, cid);
@@ -282,7 +285,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
    * Returns the pin as the service has it then, or null if it can't be changed now.
    */
   async function rewrite(
-    to: Target,
+    to: MirrorTarget,
     known: ClusterAllocation,
     shown: ClusterAllocation,
     move: Wanted | null,
@@ -300,7 +303,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Unpins a shared pin, whoever made it. Returns whether it did. */
-  async function unpinShared({ client, node }: Target, cid: string): Promise<boolean> {
+  async function unpinShared({ client, node }: MirrorTarget, cid: string): Promise<boolean> {
     await deps.announceChange(cid);
     if (!(await mayChange(node))) return false;
     await ask((signal) => unpin(client, cid, signal));
@@ -309,15 +312,19 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Unpins the mirror's twin of a pin, once the peers of that pin have it in their kubos. */
-  const removeTwin = async (to: Target, twin: string, kept: ClusterAllocation): Promise<boolean> =>
+  const removeTwin = async (
+    to: MirrorTarget,
+    twin: string,
+    kept: ClusterAllocation,
+  ): Promise<boolean> =>
     (await ask((signal) => isPinnedEverywhere(to.client, kept.cid, signal))) &&
     unpinShared(to, twin);
 
-  const failed = ({ client }: Target, withLost: boolean): Promise<string[]> =>
+  const failed = ({ client }: MirrorTarget, withLost: boolean): Promise<string[]> =>
     ask((signal) => failedPins(client, signal, withLost));
 
   /** For a pin that a peer could not fetch: imports its blocks again if kubo has lost them. */
-  async function refill({ client, node }: Target, cid: CidText): Promise<void> {
+  async function refill({ client, node }: MirrorTarget, cid: CidText): Promise<void> {
     const kubo = kuboNow();
     const wanted = await newest(node, cid);
     if (kubo === null || wanted === null || isNowhere(wanted) || !(await mayChange(node))) return;
@@ -353,7 +360,7 @@ const lostEveryMs: Ms = 300_000;
 
 interface Reimports {
   /** Starts a sequential pass over the failed pins in the background, if one is due. */
-  trigger(to: Target): void;
+  trigger(to: MirrorTarget): void;
   ended(): Promise<void>;
 }
 
@@ -371,7 +378,7 @@ export function createReimports(
   let lostDueMs = Number.NEGATIVE_INFINITY;
   let running: Promise<void> | null = null;
 
-  async function pass(to: Target): Promise<void> {
+  async function pass(to: MirrorTarget): Promise<void> {
     const withLost = deps.nowMs() >= lostDueMs;
     if (withLost) lostDueMs = deps.nowMs() + lostEveryMs;
     for (const cid of await change.failed(to, withLost))

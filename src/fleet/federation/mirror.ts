@@ -28,7 +28,7 @@ import {
   createReimports,
   type MirrorChangesDeps,
   type MirrorNode,
-  type Target,
+  type MirrorTarget,
 } from './mirror-changes.ts';
 import { createMirrorPace } from './mirror-pace.ts';
 import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope.ts';
@@ -168,7 +168,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   }
 
   /** A small pinset is read for every round, and a large one when mirror-pace.ts says so. */
-  async function currentPinset(to: Target): Promise<ServicePinset> {
+  async function currentPinset(to: MirrorTarget): Promise<ServicePinset> {
     const begunMs = deps.nowMs();
     if (pinset !== null && pinset.size() >= windowPins && !pace.isListDue()) return pinset;
     const list = (signal: AbortSignal, goesOn: () => void) =>
@@ -186,7 +186,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   const hold = ({ cids }: ServicePinset): void => deps.hold({ cids, doubt: pace.noteWork });
 
   /** Keeps the copy of a large or shared pinset in step with a change. */
-  async function note(to: Target, cid: string): Promise<void> {
+  async function note(to: MirrorTarget, cid: string): Promise<void> {
     if (pinset === null || (!shared && pinset.size() < windowPins)) return;
     const pin = await change.readPin(to, cid);
     pinset?.set(cid, pin);
@@ -215,7 +215,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
   }
 
-  async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
+  async function put(to: MirrorTarget, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
     tried.set(wanted.cid, deps.nowMs());
     const finish = (work: Promise<unknown>): Promise<void> =>
       work

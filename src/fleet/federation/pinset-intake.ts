@@ -12,7 +12,7 @@ import { type Intake, type IntakeContext, intakeOf } from '../../replication/ado
 import { type TheirPin, writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import type { MirrorChanges, Target } from './mirror-changes.ts';
+import type { MirrorChanges, MirrorTarget } from './mirror-changes.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
 const pageSize = 1000;
@@ -27,21 +27,21 @@ export interface PinsetIntakeDeps {
   readonly isForeign: boolean;
   readonly copiesDefault: Copies;
   /** Returns whether all groups were committed. */
-  readonly commit: (to: Target, groups: Groups) => Promise<boolean>;
+  readonly commit: (to: MirrorTarget, groups: Groups) => Promise<boolean>;
   readonly wallMs: () => Ms;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 /** A service, with the list of its pins. */
 export interface Listed {
-  readonly to: Target;
+  readonly to: MirrorTarget;
   readonly record: FederationRecord;
   readonly there: ServicePinset;
 }
 
-const termOf = ({ node }: Target): Term => node.replica.mayAct()?.term ?? 0;
+const termOf = ({ node }: MirrorTarget): Term => node.replica.mayAct()?.term ?? 0;
 
-async function knownOf({ node }: Target, cids: CidText[]): Promise<readonly SharedPin[]> {
+async function knownOf({ node }: MirrorTarget, cids: CidText[]): Promise<readonly SharedPin[]> {
   if (cids.length === 0) return [];
   return (await node.stores.catalog.query('clusterPins.get', { cids })).value;
 }
@@ -113,7 +113,7 @@ export function createPinsetIntake(deps: PinsetIntakeDeps) {
   }
 
   /** Adds a pin there. Reading the entry back is a sighting, so its unpin can be followed. */
-  async function add(to: Target, cid: CidText): Promise<void> {
+  async function add(to: MirrorTarget, cid: CidText): Promise<void> {
     const term = termOf(to);
     const entry = await change.add(to, cid);
     if (entry === null) return;

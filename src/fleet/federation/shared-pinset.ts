@@ -37,7 +37,7 @@ import {
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { CopyProofs } from './copy-proofs.ts';
-import type { MirrorChanges, Target } from './mirror-changes.ts';
+import type { MirrorChanges, MirrorTarget } from './mirror-changes.ts';
 import { isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { createMissingPins, type MissingPinsDeps } from './missing-pins.ts';
 import { createPinsetIntake, type PinsetIntakeDeps } from './pinset-intake.ts';
@@ -56,7 +56,7 @@ export interface SharedPinsetDeps extends MissingPinsDeps, Omit<PinsetIntakeDeps
 }
 
 export interface Round {
-  readonly to: Target;
+  readonly to: MirrorTarget;
   readonly record: FederationRecord;
   readonly there: ServicePinset;
   readonly cids: readonly CidText[];
@@ -122,7 +122,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
   let rowsAfter: string | null = null;
 
   /** Returns whether all groups were committed. */
-  async function commit({ node }: Target, groups: readonly (readonly SimpleCommand[])[]) {
+  async function commit({ node }: MirrorTarget, groups: readonly (readonly SimpleCommand[])[]) {
     let isDone = true;
     for (const batch of batchCommandsOf(groups)) {
       if (node.replica.mayAct() === null) return false;

@@ -32,7 +32,7 @@ export type ProbeResult =
       readonly answer: 'reached' | 'not-reached' | 'unknown';
     };
 
-export interface Verdict {
+export interface ProbeVerdict {
   readonly peer: PeerId;
   readonly reached: boolean;
   readonly why: string;
@@ -44,7 +44,7 @@ export interface ProbeRules {
 }
 
 /** A peer to probe. With `evidence`, its failure to answer this node is enough to accuse it. */
-export interface Target {
+export interface ProbeTarget {
   readonly peer: PeerId;
   readonly evidence: boolean;
 }
@@ -52,14 +52,14 @@ export interface Target {
 export interface Probes {
   /** Probes this peer with the first `start` from `atMs` on. */
   hurry(peer: PeerId, atMs: Ms): void;
-  result(result: ProbeResult): Verdict | null;
+  result(result: ProbeResult): ProbeVerdict | null;
   /** Returns the verdicts of probes that have timed out. */
-  overdue(nowMs: Ms): Verdict[];
+  overdue(nowMs: Ms): ProbeVerdict[];
   /** Starts due probes. The lists are lazy because this runs for every received record. */
   start(input: {
     /** The peers that the regular round may probe. */
     readonly quiet: () => readonly PeerId[];
-    readonly targetOf: (peer: PeerId) => Target | null;
+    readonly targetOf: (peer: PeerId) => ProbeTarget | null;
     readonly helpers: () => readonly PeerId[];
     readonly nowMs: Ms;
   }): ProbeAction[];
@@ -69,7 +69,7 @@ export interface Probes {
 }
 
 interface Pending {
-  readonly target: Target;
+  readonly target: ProbeTarget;
   stage: 'asked' | 'needs-help' | 'helped';
   why: string;
   deadlineMs: Ms;
@@ -91,7 +91,7 @@ export function createProbes(options: {
   let nextId = 1;
   let nextMs = options.nowMs + rules.probeEveryMs;
 
-  function conclude(id: number, one: Pending): Verdict | null {
+  function conclude(id: number, one: Pending): ProbeVerdict | null {
     pending.delete(id);
     const { peer, evidence } = one.target;
     if (!evidence && one.denied === 0) return null;
@@ -99,7 +99,7 @@ export function createProbes(options: {
     return { peer, reached: false, why: one.denied === 0 ? one.why : one.why + others };
   }
 
-  function open(target: Target, nowMs: Ms): ProbeAction[] {
+  function open(target: ProbeTarget, nowMs: Ms): ProbeAction[] {
     for (const { target: other } of pending.values()) if (other.peer === target.peer) return [];
     const id = nextId++;
     const deadlineMs = nowMs + doubt.stretch(rules.answerMs);
@@ -147,7 +147,7 @@ export function createProbes(options: {
       return one.silent.size === 0 ? conclude(result.id, one) : null;
     },
     overdue: (nowMs) => {
-      const verdicts: Verdict[] = [];
+      const verdicts: ProbeVerdict[] = [];
       for (const [id, one] of pending) {
         if (nowMs < one.deadlineMs) continue;
         if (one.stage === 'asked') one.stage = 'needs-help';

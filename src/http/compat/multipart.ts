@@ -14,7 +14,7 @@ const folderType = 'application/x-directory';
 const symlinkType = 'application/symlink';
 const targetBytesMax = 4096;
 
-export interface Part {
+export interface FormPart {
   readonly field: string;
   readonly name: string;
   readonly type: string;
@@ -40,7 +40,7 @@ function unescaped(name: string): string {
 export async function* partsOf(
   body: AsyncIterable<Uint8Array>,
   contentType: string,
-): AsyncGenerator<Part> {
+): AsyncGenerator<FormPart> {
   const headers = { 'content-type': contentType };
   const parser = Busboy({ headers, preservePath: true, isPartAFile: () => true });
   const parts = new PassThrough({ objectMode: true });
@@ -54,7 +54,7 @@ export async function* partsOf(
   parts.on('error', () => undefined); // the loop below throws it
   parser.on('file', (field = '', content, name = '', _encoding, type) => {
     last = content.on('error', () => undefined); // its reader gets it
-    parts.write({ field, name, type, content } satisfies Part);
+    parts.write({ field, name, type, content } satisfies FormPart);
   });
   parser.on('error', fail).on('finish', () => parts.end());
 

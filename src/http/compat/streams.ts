@@ -23,7 +23,7 @@ export async function sendPieces(
 }
 
 /** Joins short texts, and lets the thread's other work run between them. */
-export async function* joined(texts: Items<string>): AsyncGenerator<string> {
+export async function* joinShortTexts(texts: Items<string>): AsyncGenerator<string> {
   const pace = createPace();
   let piece = '';
   for await (const text of texts) {
@@ -36,12 +36,12 @@ export async function* joined(texts: Items<string>): AsyncGenerator<string> {
   if (piece !== '') yield piece;
 }
 
-export async function* mapped<A, B>(items: Items<A>, map: (item: A) => B): AsyncGenerator<B> {
+export async function* mapItems<A, B>(items: Items<A>, map: (item: A) => B): AsyncGenerator<B> {
   for await (const item of items) yield map(item);
 }
 
 /** The texts with commas between them. */
-export async function* enclosed(open: string, texts: Items<string>, close: string) {
+export async function* commaSeparated(open: string, texts: Items<string>, close: string) {
   let separator = '';
   yield open;
   for await (const text of texts) {
@@ -55,6 +55,6 @@ export const jsonHeaders = { 'content-type': 'application/json' };
 
 /** One JSON value on each line. */
 export function sendLines(reply: FastifyReply, items: Items<object>, emptyStatus?: number) {
-  const lines = joined(mapped(items, (item) => `${JSON.stringify(item)}\n`));
+  const lines = joinShortTexts(mapItems(items, (item) => `${JSON.stringify(item)}\n`));
   return sendPieces(reply, lines, { ...jsonHeaders, 'x-chunked-output': 1 }, emptyStatus);
 }

@@ -20,7 +20,7 @@ import type { Exchange } from '../server/route.ts';
 import type { Preserved } from './go-attributes.ts';
 import { filesOf, multipartType } from './multipart.ts';
 import { malformed, type OptionRules, type Options, off, unsupported } from './options.ts';
-import { mapped } from './streams.ts';
+import { mapItems } from './streams.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
@@ -158,7 +158,7 @@ export function addFiles(
           fileBytes.set(path, (fileBytes.get(path) ?? 0) + chunk.length);
           return chunk;
         };
-        const content = entry.content && mapped(entry.content, counted);
+        const content = entry.content && mapItems(entry.content, counted);
         yield { ...entry, content, path: wraps ? `root/${path}` : `root${path.slice(top.length)}` };
       }
     }

@@ -8,7 +8,7 @@ import { isUsersPin, type ShownPin, type StoredPin } from '../../pins/listing.ts
 import { directLabel, rawCidOf } from '../../replication/adoption/their-pins.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import type { Pinset } from '../agent.ts';
-import { mapped } from './streams.ts';
+import { mapItems } from './streams.ts';
 
 type Pins = Pinset['pins'];
 
@@ -24,7 +24,7 @@ export function asListed<Pin extends Spelled>(pin: Pin): Listed<Pin> {
 }
 
 export const listedPins = (pins: Pins): AsyncIterable<ListedPin> =>
-  mapped(pins.ofUsers(), asListed<StoredPin>);
+  mapItems(pins.ofUsers(), asListed<StoredPin>);
 
 /** Looks for the pin of `text` with `read`, and then for a direct pin of that CID. */
 export async function findWith<Pin extends StoredPin | ShownPin>(

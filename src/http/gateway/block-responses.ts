@@ -6,7 +6,7 @@ import { dagJsonTextOf } from '../../content/formats/dag.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import { carStream } from '../../content/formats/scoped-car.ts';
-import { sendBytes, started } from '../server/byte-range.ts';
+import { sendBytes, startReading } from '../server/byte-range.ts';
 import { carOptionsOf, type Format, formatTypes, isStoredAs } from './formats.ts';
 import { documentPage } from './pages.ts';
 import {
@@ -82,7 +82,7 @@ export async function sendCar(found: Found): Promise<unknown> {
     found.reader.reservePipe(scope === 'block' ? smallBytes : Infinity);
     const wanted = { scope, bytes, hasDuplicates: dups === 'y' };
     const car = carStream(found.blocks.load, found, wanted, found.reader.share);
-    const body = request.method === 'HEAD' ? undefined : await started(car);
+    const body = request.method === 'HEAD' ? undefined : await startReading(car);
     const name = mount.isLenient ? target : [start, ...names.slice(-1)].join('_');
     nameAs(found, 'attachment', `${name}.car`);
     reply.header('accept-ranges', 'none');

@@ -8,7 +8,7 @@ import { brotliCompress, constants, gzip } from 'node:zlib';
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import { createSemaphore } from '../../system/semaphore.ts';
-import { collected } from '../server/byte-range.ts';
+import { collectBytes } from '../server/byte-range.ts';
 
 const mebibyte = 1024 * 1024;
 const fileBytesMin = 256;
@@ -66,7 +66,7 @@ export function createCompressor({ cacheBytes, waitingBytes } = defaultLimits): 
   async function compress(key: string, file: Source, encoding: Encoding): Promise<Buffer | null> {
     usedBytes += file.size;
     try {
-      const plain = await collected(file.read());
+      const plain = await collectBytes(file.read());
       const view = await turns.run(() => encoders[encoding](plain));
       // A view would keep zlib's whole buffer alive.
       const result = Buffer.from(new Uint8Array(view).buffer);

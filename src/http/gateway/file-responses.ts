@@ -6,7 +6,7 @@ import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { entryNodeOf } from '../../content/formats/objects/stored-object.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
-import { collected, sendBytes, started } from '../server/byte-range.ts';
+import { collectBytes, sendBytes, startReading } from '../server/byte-range.ts';
 import { isPlainName, linkTargetOf, tarOf, zipOf } from './archives.ts';
 import { encodingFor } from './compression.ts';
 import { dataTypeOf, needsSandbox } from './data-headers.ts';
@@ -31,7 +31,7 @@ export function bytesOf(found: Found, file: Entry, span?: Span): AsyncIterable<U
 }
 
 export const typeOf = (found: Found, file: Entry, name: string): Promise<string> =>
-  fileTypeOf(name, () => collected(bytesOf(found, file, { offset: 0, length: headBytes })));
+  fileTypeOf(name, () => collectBytes(bytesOf(found, file, { offset: 0, length: headBytes })));
 
 /** Whether this is a file in the folder of a name, asked for at the name's own origin. */
 const isSiteFile = ({ site, mount }: Found, name: string): boolean =>
@@ -140,7 +140,7 @@ export function sendZip(found: Found): Promise<unknown> {
     reader.reservePipe();
     const name = ownNameOf(found);
     const archive = zipOf(target, blocks.load, reader, name);
-    const body = request.method === 'HEAD' ? undefined : await started(archive);
+    const body = request.method === 'HEAD' ? undefined : await startReading(archive);
     nameAs(found, 'attachment', `${name}.zip`);
     return reply.type('application/zip').send(body);
   });
@@ -151,7 +151,7 @@ export function sendTar(found: Found): Promise<unknown> {
   return unlessCached(found, `W/"${target}.x-tar"`, async () => {
     reader.reservePipe();
     const archive = tarOf(target, blocks.load, reader.share);
-    const body = request.method === 'HEAD' ? undefined : await started(archive);
+    const body = request.method === 'HEAD' ? undefined : await startReading(archive);
     nameAs(found, 'attachment', `${isShare(found) ? ownNameOf(found) : target}.tar`);
     return reply.type(formatTypes.tar).send(body);
   });

@@ -9,14 +9,14 @@ import { sitePathOf } from '../../content/formats/site/path-pattern.ts';
 import {
   isRedirection,
   locationOf,
-  type Outcome,
   outcomesOf,
+  type RedirectOutcome,
 } from '../../content/formats/site/redirects-file.ts';
-import { started } from '../server/byte-range.ts';
+import { startReading } from '../server/byte-range.ts';
 import { bytesOf, fileAt, sendFile, typeOf } from './file-responses.ts';
 import { type Found, partsOf, urlPathOf } from './response.ts';
 
-const errorPage: Outcome = { to: '/404.html', status: 404 };
+const errorPage: RedirectOutcome = { to: '/404.html', status: 404 };
 
 type OpenPrevious = () => Promise<Found | null>;
 
@@ -34,7 +34,7 @@ async function sendAt(found: Found, names: readonly string[], status = 200): Pro
   if (status === 200) return answered(sendFile({ ...found, target: file.cid }, file, name));
   found.reader.reservePipe(sizeOf(file));
   const type = await typeOf(found, file, name);
-  const body = request.method === 'HEAD' ? undefined : await started(bytesOf(found, file));
+  const body = request.method === 'HEAD' ? undefined : await startReading(bytesOf(found, file));
   reply.header('etag', `"${file.cid}"`).header('cache-control', mount.pageCacheControl);
   return answered(reply.code(status).type(type).send(body));
 }
@@ -60,7 +60,7 @@ export async function sendAsPage(found: Found): Promise<unknown> {
   return page && redirect(found, urlPathOf('', names) + search, 301);
 }
 
-async function sendOutcome(found: Found, outcome: Outcome): Promise<unknown> {
+async function sendOutcome(found: Found, outcome: RedirectOutcome): Promise<unknown> {
   const { to, status } = outcome;
   if (isRedirection(outcome))
     return redirect(found, locationOf(outcome, partsOf(found).search), status);

@@ -17,7 +17,7 @@ const uncrowdedMax = 16;
 let downloads = 0;
 
 /** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
-export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
+export async function startReading(source: AsyncIterable<Uint8Array>): Promise<Readable> {
   const iterator = source[Symbol.asyncIterator]();
   let next = await iterator.next();
   async function* rest(): AsyncIterable<Uint8Array> {
@@ -37,7 +37,7 @@ export async function started(source: AsyncIterable<Uint8Array>): Promise<Readab
 }
 
 /** All bytes of a short stream. */
-export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
+export async function collectBytes(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of source) chunks.push(chunk);
   return Buffer.concat(chunks);
@@ -47,13 +47,13 @@ export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buff
 type OpenBody = (reply: FastifyReply, source: AsyncIterable<Uint8Array>) => Promise<() => unknown>;
 
 const inOnePiece: OpenBody = async (reply, source) => {
-  const bytes = await collected(source);
+  const bytes = await collectBytes(source);
   return () => reply.send(bytes);
 };
 
 const piped: OpenBody = async (reply, source) => {
   readerOf(reply.raw).reservePipe();
-  const bytes = await started(source);
+  const bytes = await startReading(source);
   return () => reply.send(bytes);
 };
 

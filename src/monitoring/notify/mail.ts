@@ -6,7 +6,7 @@ import { mailboxOf, type ReceiverConfig } from '../../node/config/monitoring-sch
 import { bareHostOf, isLoopback } from '../../system/loopback.ts';
 import { mailOf, type Notification } from './message.ts';
 import { type Refusal, refusalText } from './refusal.ts';
-import type { Target } from './target.ts';
+import type { NotifyTarget } from './target.ts';
 
 /** Below the notifier's deadline, so that a silent mail server's connection is closed. */
 const silenceMsMax: Ms = 30_000;
@@ -16,7 +16,7 @@ interface Rejections {
   readonly rejectedErrors?: { recipient?: string; response?: string; responseCode?: number }[];
 }
 
-function transportOf({ url, user, secret, ca }: Target): ReturnType<typeof createTransport> {
+function transportOf({ url, user, secret, ca }: NotifyTarget): ReturnType<typeof createTransport> {
   const host = bareHostOf(url);
   const secure = url.protocol === 'smtps:';
   // A local relay rarely has a valid certificate, and nobody can listen in on loopback.
@@ -37,7 +37,7 @@ function transportOf({ url, user, secret, ca }: Target): ReturnType<typeof creat
 
 /** Throws unless at least one recipient got the mail. */
 export async function mail(
-  target: Target,
+  target: NotifyTarget,
   { from = '', to = [] }: ReceiverConfig,
   notification: Notification,
 ): Promise<Refusal[]> {

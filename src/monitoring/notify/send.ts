@@ -13,12 +13,16 @@ import type { Alert, Trials } from '../api.ts';
 import { alertmanagerBodyOf, type Notification, slackMessageOf } from './message.ts';
 import type { Refusal } from './refusal.ts';
 import { refusalText } from './refusal.ts';
-import { receiverTargetOf, type Target } from './target.ts';
+import { type NotifyTarget, receiverTargetOf } from './target.ts';
 
 /** OpenSSL's texts for an unknown CA. Node appends advice that is no use to an operator. */
 const unknownCa = /(self[- ]signed certificate|unable to (verify the first|get local issuer))[^;]*/;
 
-function post({ url, user, secret, ca }: Target, body: object, signal: AbortSignal): Promise<void> {
+function post(
+  { url, user, secret, ca }: NotifyTarget,
+  body: object,
+  signal: AbortSignal,
+): Promise<void> {
   const basic = `Basic ${Buffer.from(`${user}:${secret}`).toString('base64')}`;
   const authorization = user === '' ? `Bearer ${secret}` : basic;
   return withHttpClient({ ca }, async (client) => {

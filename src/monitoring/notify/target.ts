@@ -4,7 +4,7 @@ import { unescape as decodePercents } from 'node:querystring';
 import { systemReason } from '../../base/system-reason.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
 
-export interface Target {
+export interface NotifyTarget {
   /** Without the user and the password. */
   readonly url: URL;
   readonly user: string;
@@ -29,7 +29,7 @@ export async function receiverTargetOf({
   url: text,
   secretFile,
   caFile,
-}: ReceiverConfig): Promise<Target> {
+}: ReceiverConfig): Promise<NotifyTarget> {
   const url = new URL(text);
   const user = decodePercents(url.username);
   const secret =

@@ -1,6 +1,6 @@
 /** The incidents that come from the members' health records. */
 import type { Severity } from '../../wire/alert-rules.ts';
-import { recovery, run } from './incident-text.ts';
+import { recoveryLink, run } from './incident-text.ts';
 import { type Incident, isDown, type Situation } from './situation.ts';
 
 const linkAdvice =
@@ -43,7 +43,7 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     'file-unusable',
     {
       severity: 'warning',
-      advice: `Repair or replace the file as ${recovery('A stored file is damaged')} says.`,
+      advice: `Repair or replace the file as ${recoveryLink('A stored file is damaged')} says.`,
     },
   ],
   [

@@ -16,4 +16,4 @@ export function whereToRun({ self, members }: Situation): string {
   return ` on ${able[0]?.name ?? 'a master or worker'}`;
 }
 
-export const recovery = (section: string): string => `"${section}" in docs/recovery.md`;
+export const recoveryLink = (section: string): string => `"${section}" in docs/recovery.md`;

@@ -8,7 +8,7 @@ import {
   otherCountSentence,
   unreadableSentence,
 } from './copy-incidents.ts';
-import { namesOf, recovery, run, textOf, whereToRun } from './incident-text.ts';
+import { namesOf, recoveryLink, run, textOf, whereToRun } from './incident-text.ts';
 import {
   alertOf,
   type Incident,
@@ -67,13 +67,13 @@ const alarmTexts = new Map([
     'corrupt',
     (name: string): string =>
       `The log of ${name} contradicts the leader's. Stop its agent and save its data folder, ` +
-      `then follow ${recovery('A node is corrupt')}.`,
+      `then follow ${recoveryLink('A node is corrupt')}.`,
   ],
   [
     'identity-clash',
     (name: string): string =>
       `Two machines run with the key of ${name}. Stop the copy, then follow ` +
-      `${recovery('Two machines run with one key')}.`,
+      `${recoveryLink('Two machines run with one key')}.`,
   ],
 ]);
 
@@ -102,7 +102,7 @@ const degradedTexts = new Map([
     'not-joined',
     (self: string): string =>
       `${self} is not a member. A new node waits until a member answers. One that was revoked ` +
-      `or forgotten must follow ${recovery('Rejoin with a new key')}.`,
+      `or forgotten must follow ${recoveryLink('Rejoin with a new key')}.`,
   ],
 ]);
 
@@ -182,7 +182,7 @@ export function memberAlarms({ members, strays, self, degradedReason }: Situatio
   );
   const strayText = (name: string): string =>
     `${name} and ${self} are in different epochs and ignore each other. The one in the old epoch ` +
-    `must rejoin: see ${recovery('A majority of the voters is gone for good')}.`;
+    `must rejoin: see ${recoveryLink('A majority of the voters is gone for good')}.`;
   return [...alarms, ...strays.map((name) => critical('stray', name, strayText(name)))];
 }
 

@@ -44,7 +44,7 @@ import {
   completeConfig,
   configSchema,
   crossFieldIssues,
-  type Origin,
+  type SettingOrigin,
 } from './schema.ts';
 import { type AgentStart, type Inheritance, startOf } from './start.ts';
 import { sourceInEnv, type UpdateConfig } from './update-schema.ts';
@@ -236,7 +236,7 @@ function lastRecord(data: string): DaemonsRecord | null {
 const fromFlags = 'on the command line';
 
 /** `from` is the source as messages name it: `in FILE`, a variable, or `fromFlags`. */
-function originOf(from: string): Origin {
+function originOf(from: string): SettingOrigin {
   if (from === fromFlags) return 'flag';
   return from.startsWith('in ') ? 'file' : 'environment';
 }
@@ -244,7 +244,7 @@ function originOf(from: string): Origin {
 function merge({ file, env, flags, certified }: ConfigSources): Merged {
   const issues: string[] = [];
   const origin = new Map<string, string>();
-  const origins: Record<string, Origin> = {};
+  const origins: Record<string, SettingOrigin> = {};
   const values = defaults();
   const schema = writtenSchema();
   const expand = (path: string): string => expandHome(path, env);

@@ -216,14 +216,14 @@ export interface AgentTiming extends Timing {
   readonly repairGraceMs: number;
 }
 
-export type Origin = 'file' | 'environment' | 'flag';
+export type SettingOrigin = 'file' | 'environment' | 'flag';
 
 export interface Config
   extends Readonly<
     Omit<RawConfig, 'timing' | 'replication' | 'content' | 'log' | 'alerts' | 'daemons'>
   > {
   /** By dotted key, where each setting comes from that this node sets itself. */
-  readonly origins: Readonly<Record<string, Origin>>;
+  readonly origins: Readonly<Record<string, SettingOrigin>>;
   readonly replication: {
     readonly min: number;
     readonly max: number;

@@ -134,11 +134,11 @@ export function claimsFor(clusterId: ClusterId, subject: Subject, wallMs: Ms): C
   const { workersMayLead, rank, ...who } = subject;
   const { role } = who;
   const member = { ...who, rank: rankOf(role, rank), ...rightsOf(role, workersMayLead) };
-  return renewed(claimsOf(clusterId, member, 1), wallMs);
+  return renewedClaims(claimsOf(clusterId, member, 1), wallMs);
 }
 
 /** The same claims, valid from now, with a new serial number. */
-export const renewed = (claims: Claims, wallMs: Ms): Claims => ({
+export const renewedClaims = (claims: Claims, wallMs: Ms): Claims => ({
   ...datedFrom(claims, wallMs),
   jti: randomBytes(16).toString('hex'),
 });

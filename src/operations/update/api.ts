@@ -1,6 +1,6 @@
 /** The agent's part in an automatic update, as the HTTP API sees it. */
 import type { Answer } from '../../wire/answers/answer.ts';
-import type { Outcome } from './state.ts';
+import type { UpdateOutcome } from './state.ts';
 
 export interface UpdateStatus {
   readonly version: string;
@@ -21,7 +21,7 @@ export interface UpdateStatus {
   readonly last: {
     readonly id: string;
     readonly version: string;
-    readonly result: Outcome['result'];
+    readonly result: UpdateOutcome['result'];
     readonly detail: string;
   } | null;
 }

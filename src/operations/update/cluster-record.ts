@@ -8,7 +8,7 @@ import type { Ms } from '../../base/brand.ts';
 import { reservedPrefix } from '../../wire/reserved-keys.ts';
 import { defineRow } from '../../wire/row.ts';
 import type { Reason } from '../api.ts';
-import { type Outcome, releaseText } from './state.ts';
+import { releaseText, type UpdateOutcome } from './state.ts';
 
 const releasesMax = 32;
 /** Non-voting members wait this long for voting ones that do not update. */
@@ -83,7 +83,7 @@ export function objectionToFollower(
 export function withOutcome(
   record: UpdateRecord,
   node: string,
-  { release: { id, version }, result, detail }: Outcome,
+  { release: { id, version }, result, detail }: UpdateOutcome,
   atMs: Ms,
 ): UpdateRecord {
   const turn = record.turn?.node === node ? null : record.turn;

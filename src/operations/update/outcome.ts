@@ -1,6 +1,6 @@
 /** Decides what an update came to, as seen by the agent that starts after it. Pure. */
 import type { Ms } from '../../base/brand.ts';
-import type { Attempt, Outcome, UpdateState } from './state.ts';
+import type { Attempt, UpdateOutcome, UpdateState } from './state.ts';
 
 /** If the old version finds a leader this soon, the cluster was not why the new one was unready. */
 const controlMs: Ms = 15_000;
@@ -11,9 +11,9 @@ export function outcomeOfAttempt(
   running: string | null,
   leaderAfterMs: Ms,
   contentRuns = true,
-): Outcome {
+): UpdateOutcome {
   const { run, release, verdict, detail } = attempt;
-  const outcome = (result: Outcome['result'], why: string): Outcome => ({
+  const outcome = (result: UpdateOutcome['result'], why: string): UpdateOutcome => ({
     run,
     release,
     result,

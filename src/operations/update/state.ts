@@ -56,7 +56,7 @@ const outcomeSchema = z.looseObject({
   result: z.enum(['updated', 'rolled-back', 'failed']),
   detail: z.string(),
 });
-export type Outcome = z.infer<typeof outcomeSchema>;
+export type UpdateOutcome = z.infer<typeof outcomeSchema>;
 
 const stateSchema = z.looseObject({
   /** The program that was installed by hand, and that the operator starts. */

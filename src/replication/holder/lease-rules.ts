@@ -29,7 +29,7 @@ export interface Lag {
  * record it and fetch its copy (`store`), to drop the copy (`spend`), to drop it if the leader
  * agrees (`offer`), or to forget the lease and leave any copy to the usual rules (`end`).
  */
-export type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
+export type LeaseVerdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
 
 /**
  * Rival editors may have leased several states under one index, and the catalog no longer shows
@@ -103,7 +103,7 @@ export function postponedOf(ofName: readonly Observation[], current: LeasedName)
 
 export function retentionOf(
   { retention }: Lease,
-  verdict: Verdict,
+  verdict: LeaseVerdict,
   lag: Lag | undefined,
 ): Retention {
   if (verdict === 'spend') return { type: 'spent' };

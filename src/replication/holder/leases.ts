@@ -46,12 +46,12 @@ import {
 } from './lease.ts';
 import {
   type Lag,
+  type LeaseVerdict,
   lastStatesOf,
   type Observation,
   postponedOf,
   retentionOf,
   successorsOf,
-  type Verdict,
 } from './lease-rules.ts';
 
 /** A state that has no entry after this time is fenced off. */
@@ -219,7 +219,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     return { seen, lastStates: new Map(lastStates), postponed: new Set(postponed) };
   }
 
-  function verdictOf({ cid, lease, pin, copy }: Observation, lag: Lag | undefined): Verdict {
+  function verdictOf({ cid, lease, pin, copy }: Observation, lag: Lag | undefined): LeaseVerdict {
     if (pin?.isState && (pin.isAllocated || copy !== undefined)) {
       if (lease.row === 'stored' && copy !== undefined) return 'keep';
       return runtime.nowMs() - lease.changedMs >= fetchAfterMs ? 'store' : 'wait';
@@ -239,9 +239,10 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const { seen, lastStates, postponed } = yield* read(page);
     const by = Map.groupBy(
       seen,
-      (one): Verdict => (postponed.has(one) ? 'wait' : verdictOf(one, lastStates.get(one))),
+      (one): LeaseVerdict => (postponed.has(one) ? 'wait' : verdictOf(one, lastStates.get(one))),
     );
-    const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
+    const cidsOf = (verdict: LeaseVerdict): CidText[] =>
+      by.get(verdict)?.map(({ cid }) => cid) ?? [];
     for (const [verdict, group] of by)
       for (const one of group)
         retain(one.lease, retentionOf(one.lease, verdict, lastStates.get(one)), runtime.nowMs());

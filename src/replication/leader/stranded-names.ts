@@ -5,7 +5,7 @@
  * belong to a removed name. Nothing rolls back by itself, since the absent holders may return.
  */
 import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { Origin } from '../../catalog/name-lineage.ts';
+import type { StateOrigin } from '../../catalog/name-lineage.ts';
 import type { NameHead, Succession } from '../../catalog/query-name-heads.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { StrandedPin } from '../../catalog/query-stranded.ts';
@@ -55,7 +55,7 @@ export function* traceStates(
   return traced.sort((a, b) => b.state.index - a.state.index);
 }
 
-const isDetached = (head: NameHead | null, origin: Origin): boolean =>
+const isDetached = (head: NameHead | null, origin: StateOrigin): boolean =>
   head === null || head.isLeft === true || !head.isEdited || origin !== 'own';
 
 /** Whether the node's reports list all its last states, as of this entry or a later one. */

@@ -45,7 +45,7 @@ export interface LostCopy {
 }
 
 /** The allocation that a change is for. With `name`, it follows the edits of that name. */
-export interface Target {
+export interface AllocationTarget {
   readonly cid: CidText;
   readonly name?: string;
   readonly expectedVersion: LogIndex;
@@ -67,7 +67,7 @@ export type Action =
       /** Set if it is to pass a pause. */
       readonly isAwaited?: true;
     }
-  | (Target & {
+  | (AllocationTarget & {
       readonly type: 'reallocate';
       /** All of the old allocation and the added ones: copies are added before any is dropped. */
       readonly peers: readonly PeerId[];
@@ -94,7 +94,7 @@ export type Action =
       readonly expectedVersion: LogIndex;
       readonly reason: TrimReason;
     }
-  | (Target & {
+  | (AllocationTarget & {
       /** Marks holders of a name as leaving (name-copies.ts). It lets nobody delete anything. */
       readonly type: 'retire';
       readonly peers: readonly PeerId[];

@@ -5,7 +5,7 @@
 import type { PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
-import type { Action, Target } from './action.ts';
+import type { Action, AllocationTarget } from './action.ts';
 import { type CopyState, copyStateOf, isFailing } from './copy-state.ts';
 import type { Moment, NodeEvidence } from './observed.ts';
 import { type Cluster, type PinCopies, pinCopiesOf } from './pin-copies.ts';
@@ -42,7 +42,7 @@ export const holderCopiesOf = (pin: PinRecord, cluster: Cluster): PinCopies =>
   pinCopiesOf(pin, cluster, holderStateOf);
 
 /** A change of a name's holders applies to whichever state is current when it is committed. */
-export function targetOf({ cid, name, allocation, positions }: PinRecord): Target {
+export function targetOf({ cid, name, allocation, positions }: PinRecord): AllocationTarget {
   const head = positions?.head;
   if (head === undefined) return { cid, expectedVersion: allocation.version };
   return { cid, name, expectedVersion: head.version };

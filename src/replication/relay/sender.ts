@@ -7,7 +7,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AddEntry, AddedItem } from '../../content/api.ts';
 import { checkPaths } from '../../content/formats/entry-path.ts';
-import { type Part, sendEntries } from '../../content/thread/part-stream.ts';
+import { type StreamPart, sendEntries } from '../../content/thread/part-stream.ts';
 import type { Rule } from '../../wire/pin-rule.ts';
 import {
   type Relay,
@@ -78,7 +78,7 @@ export interface Relayed {
 export type OpenRelay = (wanted: WantedRelay) => Promise<Relayed | null>;
 
 /** Cuts a part into pieces that fit into a request. */
-function* piecesOf(part: Part): Generator<Part> {
+function* piecesOf(part: StreamPart): Generator<StreamPart> {
   const { bytes } = part;
   if (bytes === null || bytes.length <= relayBytesMax) return yield part;
   for (let at = 0; at < bytes.length; at += relayBytesMax) {
@@ -93,7 +93,7 @@ async function sendAll(
   ask: (step: RelayStep) => Promise<RelayAnswer>,
   onProgress: (bytes: number) => void,
 ): Promise<AddedItem[]> {
-  const parts: Part[] = [];
+  const parts: StreamPart[] = [];
   let heldBytes = 0;
   let doneBytes = 0;
 
@@ -103,7 +103,7 @@ async function sendAll(
     onProgress(doneBytes);
   }
 
-  async function write(part: Part): Promise<void> {
+  async function write(part: StreamPart): Promise<void> {
     for (const piece of piecesOf(part)) {
       const { path, link, bytes } = piece;
       const cost = (bytes?.length ?? 0) + (path?.length ?? 0) + (link?.target.length ?? 0);

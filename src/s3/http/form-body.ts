@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
-import { type Part, partsOf } from '../../http/compat/multipart.ts';
+import { type FormPart, partsOf } from '../../http/compat/multipart.ts';
 import { within } from '../../system/deadline.ts';
 import { S3Error } from '../error.ts';
 import type { Fields } from './form-policy.ts';
@@ -30,7 +30,7 @@ function refuse(thrown: unknown): never {
 const notOneFile = (): S3Error =>
   new S3Error('InvalidArgument', "a form takes exactly one field 'file', after the others");
 
-function createFieldReader(): (part: Part) => Promise<string> {
+function createFieldReader(): (part: FormPart) => Promise<string> {
   let count = 0;
   let bytes = 0;
 
@@ -65,7 +65,7 @@ export async function withFormBody<T>(
   const parts = partsOf(body, contentType);
   const readField = createFieldReader();
 
-  async function* fileOf({ content }: Part): AsyncGenerator<Uint8Array> {
+  async function* fileOf({ content }: FormPart): AsyncGenerator<Uint8Array> {
     try {
       yield* content;
       for await (const part of parts) {

@@ -6,7 +6,7 @@ import type { OpenUpload } from '../uploads.ts';
 import { type Call, dateOf, type Handler, owner, xmlAnswer } from './call.ts';
 import { numberIn } from './request.ts';
 import { escapedPath } from './signature.ts';
-import { contentOf, escaped, Markup, type XmlFields } from './xml-writer.ts';
+import { contentOf, escapeXml, Markup, type XmlFields } from './xml-writer.ts';
 
 const listedMax = 1000;
 
@@ -35,9 +35,9 @@ function itemsOf(
 ): Markup[] {
   const end = `</Size><StorageClass>STANDARD</StorageClass>${contentOf(more)}`;
   return objects.map((object) => {
-    const key = `<Key>${escaped(shown(object.key))}</Key>`;
+    const key = `<Key>${escapeXml(shown(object.key))}</Key>`;
     const time = `<LastModified>${dateOf(object).toISOString()}</LastModified>`;
-    const etag = `<ETag>&quot;${escaped(object.etag)}&quot;</ETag>`;
+    const etag = `<ETag>&quot;${escapeXml(object.etag)}&quot;</ETag>`;
     return new Markup(`${key}${time}${etag}<Size>${object.bytes}${end}`);
   });
 }

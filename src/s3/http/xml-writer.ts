@@ -1,6 +1,6 @@
 /** Writes the XML of S3's answers. Every value is escaped, so a key stays text. */
 
-/** Elements that are already written. Each text in them must be the result of `escaped`. */
+/** Elements that are already written. Each text in them must be the result of `escapeXml`. */
 export class Markup {
   readonly text: string;
 
@@ -28,13 +28,13 @@ const special = /[&<>"\p{Cc}\ufffe\uffff]/gu;
 const plain = /^[\w ./-]*$/;
 
 /** XML 1.0 has no control characters. Like AWS, this writes references, and has `encoding-type`. */
-export function escaped(text: string): string {
+export function escapeXml(text: string): string {
   if (plain.test(text)) return text;
   return text.replace(special, (one) => entities[one] ?? `&#x${one.charCodeAt(0).toString(16)};`);
 }
 
 export function contentOf(value: XmlValue): string {
-  if (typeof value !== 'object') return typeof value === 'string' ? escaped(value) : `${value}`;
+  if (typeof value !== 'object') return typeof value === 'string' ? escapeXml(value) : `${value}`;
   if (value instanceof Markup) return value.text;
   let text = '';
   for (const name in value) {

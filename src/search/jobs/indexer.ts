@@ -14,7 +14,7 @@ import type { Embedder } from '../embed/embedder.ts';
 import type { Extractor } from '../extract/extractor.ts';
 import type { PackReader } from '../packs/pack-reader.ts';
 import type { PackStore } from '../packs/pack-store.ts';
-import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
+import { cidIn, type IndexingStage, idOf, putRow, type Row, removeRow } from '../plan/rows.ts';
 import type { DiskRoom, ResultStore } from './disk-room.ts';
 import { createJobLog } from './job-log.ts';
 import { pinsShowing } from './layer-rows.ts';
@@ -57,7 +57,7 @@ export interface Indexer {
   stop(): Promise<void>;
 }
 
-const runningMax: Readonly<Record<Stage, number>> = { text: 16, vectors: 2, pack: 2 };
+const runningMax: Readonly<Record<IndexingStage, number>> = { text: 16, vectors: 2, pack: 2 };
 const attemptsMax = 6;
 /** A job gives way to others if its content has not arrived here by then. */
 const contentWaitMs: Ms = 10_000;
@@ -80,7 +80,7 @@ const isRemoval = (job: Row<'job'>, pin: PinRecord | null): boolean =>
 
 export function createIndexer(deps: IndexerDeps): Indexer {
   const { reader, embedder } = deps;
-  const running = new Map<CidText, { stage: Stage; done: Promise<void> }>();
+  const running = new Map<CidText, { stage: IndexingStage; done: Promise<void> }>();
   /** The jobs that are ready to start, and since when the others have waited for content. */
   let ready: { job: Row<'job'>; pin: PinRecord | null }[] = [];
   let waitingSince = new Map<CidText, Ms>();
@@ -191,7 +191,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
 
   function startReady(): void {
     if (isStopped || deps.isPaused()) return;
-    const load = (stage: Stage) =>
+    const load = (stage: IndexingStage) =>
       [...running.values()].filter((job) => job.stage === stage).length;
     ready = ready.filter(({ job, pin }) => {
       const { stage } = job.value;

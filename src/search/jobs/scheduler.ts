@@ -9,7 +9,13 @@ import type { IndexerAnswer } from '../../wire/indexer-message.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
 import { createOutdatedPins, type OutdatedPins, queuedMax } from '../legacy/outdated-pins.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
-import { cidIn, indexerVersion, type Row, requestIndexing, type Stage } from '../plan/rows.ts';
+import {
+  cidIn,
+  type IndexingStage,
+  indexerVersion,
+  type Row,
+  requestIndexing,
+} from '../plan/rows.ts';
 import type { RowReader } from './row-reader.ts';
 
 export interface SchedulerDeps {
@@ -165,7 +171,8 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const sweeps = (counts.pin > 0 && (await sweep(term))) || refreshes;
     if (counts.queue + counts.embed + counts.job === 0) return sweeps;
     const { entries: jobs } = await reader.list('job', { limit: 1000 });
-    const load = (stage: Stage): number => jobs.filter(({ value }) => value.stage === stage).length;
+    const load = (stage: IndexingStage): number =>
+      jobs.filter(({ value }) => value.stage === stage).length;
     const able = await indexers();
     const embeds = able.some(({ model }) => model !== null);
     const onlyRemovals = await deps.mustWait();

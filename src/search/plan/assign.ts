@@ -8,11 +8,11 @@ import type { SimpleCommand } from '../../wire/command.ts';
 import {
   begunMarker,
   cidIn,
+  type IndexingStage,
   indexerVersion,
   putRow,
   type Row,
   removeRow,
-  type Stage,
 } from './rows.ts';
 
 /** A node that answered that it takes jobs. */
@@ -47,7 +47,11 @@ export interface PlanInput {
 }
 
 /** Assigned jobs in the cluster. All others wait in rows that nobody has to read yet. */
-export const jobsMax: Readonly<Record<Stage, number>> = { text: 200, vectors: 50, pack: 20 };
+export const jobsMax: Readonly<Record<IndexingStage, number>> = {
+  text: 200,
+  vectors: 50,
+  pack: 20,
+};
 
 /** Returns groups of commands. The commands of one group must be committed together. */
 export function planJobs(input: PlanInput): SimpleCommand[][] {
@@ -63,11 +67,11 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     vectors: indexers.filter(embeds),
     pack: indexers.filter(({ packs }) => packs),
   };
-  const load = (stage: Stage, peer?: PeerId): number =>
+  const load = (stage: IndexingStage, peer?: PeerId): number =>
     assigned.filter((job) => job.stage === stage && job.node === (peer ?? job.node)).length;
 
   /** The least loaded holder. If no holder can do the job, another node reads from them. */
-  function choose(stage: Stage, cid: CidText): PeerId | null {
+  function choose(stage: IndexingStage, cid: CidText): PeerId | null {
     const all = able[stage].map(({ peer }) => peer);
     const holding = all.filter((peer) => pinOf(cid).holders?.includes(peer));
     const [node = null] = (holding.length > 0 ? holding : all).sort(
@@ -77,7 +81,7 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     return node;
   }
 
-  function start(stage: Stage, cid: CidText, attempts = 0): SimpleCommand | null {
+  function start(stage: IndexingStage, cid: CidText, attempts = 0): SimpleCommand | null {
     if (input.onlyRemovals && (stage !== 'text' || pinOf(cid).holders !== null)) return null;
     // The jobs that wait for disk space may fill all the usual places.
     const places = jobsMax[stage] * (input.onlyRemovals ? 2 : 1);

@@ -18,7 +18,7 @@ import { anyValue, defineRow } from '../../wire/row.ts';
 /** Raise it when extraction changes, so that the leader has older content indexed again. */
 export const indexerVersion = 3;
 
-export type Stage = 'text' | 'vectors' | 'pack';
+export type IndexingStage = 'text' | 'vectors' | 'pack';
 
 type Waiting = {
   /** Index it even if that has been done. */
@@ -30,7 +30,7 @@ type Waiting = {
 };
 
 type Job = {
-  readonly stage: Stage;
+  readonly stage: IndexingStage;
   readonly node: PeerId;
   /** The term of the leader that assigned it. */
   readonly term: Term;

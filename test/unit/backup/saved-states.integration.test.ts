@@ -2,7 +2,7 @@ import { globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readHistory } from '../../../src/backup/history.ts';
-import { cidsOfPinName, scopeOfAll } from '../../../src/backup/saved-states.ts';
+import { cidsOfPinName, rangeOfAll } from '../../../src/backup/saved-states.ts';
 import { withContents } from '../../../src/backup/stored-dags.ts';
 import { withWorkspace } from '../../../src/backup/workspace.ts';
 import { present } from '../../../src/base/assert.ts';
@@ -12,7 +12,7 @@ import { type Fake, fakeCluster } from './fake-cluster.ts';
 const lookUp = (fake: Fake, name: string) =>
   withWorkspace(null, async (workspace) => {
     const history = await readHistory(await fake.open(), workspace.folder);
-    const scope = present(scopeOfAll(history), 'a snapshot');
+    const scope = present(rangeOfAll(history), 'a snapshot');
     return withContents(history, workspace, (contents) => cidsOfPinName(contents, scope, name));
   });
 

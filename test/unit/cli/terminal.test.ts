@@ -7,7 +7,7 @@ import { processIo } from '../../../src/cli/io.ts';
 import { createProgram } from '../../../src/cli/program.ts';
 import { progressLine } from '../../../src/cli/progress.ts';
 import { tableOf } from '../../../src/cli/table.ts';
-import { paint, useTerminalOf, widthOf, wrapped } from '../../../src/cli/terminal.ts';
+import { paint, useTerminalOf, widthOf, wrapText } from '../../../src/cli/terminal.ts';
 import { version } from '../../../src/system/version.ts';
 import { commandLine, scratchHome } from './command-line.ts';
 
@@ -88,9 +88,9 @@ test('wide characters count twice', () => {
 
 test('text hangs beside its label, and a command stays on one line', () => {
   const text = 'warning   It is down. Run `bellwether forget w1` now.\n';
-  expect(wrapped(text)).toBe(text);
+  expect(wrapText(text)).toBe(text);
   narrow(40);
-  expect(wrapped(text)).toBe('warning   It is down. Run\n          `bellwether forget w1` now.\n');
+  expect(wrapText(text)).toBe('warning   It is down. Run\n          `bellwether forget w1` now.\n');
 });
 
 test.each([79, 39, 19])('progress fits %i columns', (width) => {
@@ -145,9 +145,9 @@ test('undrain names a node that is not draining', async () => {
 
 test('a command is broken so that a shell still takes it, and only once', () => {
   narrow(40);
-  const text = wrapped("start it: bellwether agent --data '/srv/the first master' --service");
+  const text = wrapText("start it: bellwether agent --data '/srv/the first master' --service");
   expect(text).toBe(
     "start it:\n  bellwether agent --data \\\n    '/srv/the first master' --service",
   );
-  expect(wrapped(text)).toBe(text);
+  expect(wrapText(text)).toBe(text);
 });

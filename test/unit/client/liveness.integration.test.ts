@@ -5,7 +5,7 @@ import { createServer as createTcp, type Server } from 'node:net';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { explained } from '../../../src/cli/client/failure.ts';
+import { explainFailure } from '../../../src/cli/client/failure.ts';
 import type { Client } from '../../../src/client/index.ts';
 import { agent, answer, clientOf, eager, listen, never, short } from './servers.ts';
 
@@ -22,7 +22,7 @@ describe('an agent that has gone silent', () => {
       reason: 'hung',
       message: expect.stringMatching(/answered nothing for .* s: .* hangs or is suspended/),
     });
-    expect(explained(failure)).toMatchObject({ exit: 'no agent' });
+    expect(explainFailure(failure)).toMatchObject({ exit: 'no agent' });
   });
 
   test('the outcome of a write is unknown', async () => {
@@ -30,7 +30,7 @@ describe('an agent that has gone silent', () => {
     const failure = await clientOf(url, once)
       .putIndexEntry(entry)
       .catch((thrown: unknown) => thrown);
-    expect(explained(failure)).toMatchObject({
+    expect(explainFailure(failure)).toMatchObject({
       code: 'outcome-unknown',
       message: expect.stringContaining('may still take effect'),
     });
@@ -88,7 +88,7 @@ describe('a server that is no agent', () => {
     ['another JSON API', createServer(answer({ error: 'Not Found' }, 404))],
   ])('%s is told as such, at once', async (_, server) => {
     const client = clientOf(await listen(server), { retryMs: Infinity });
-    expect(await client.getStatus().catch(explained)).toMatchObject({
+    expect(await client.getStatus().catch(explainFailure)).toMatchObject({
       exit: 'no agent',
       message: expect.stringMatching(/^what answers at http:\S+ is no agent: /),
     });

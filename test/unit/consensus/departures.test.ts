@@ -1,6 +1,6 @@
 /** Who left or was forgotten is recognised, however many did since, at a bounded cost. */
 import { expect, test } from 'vitest';
-import { departedAfter, returned, whyGone } from '../../../src/consensus/departures.ts';
+import { departedAfter, whyGone, withoutDeparture } from '../../../src/consensus/departures.ts';
 import {
   type Configuration,
   decodeConfiguration,
@@ -26,7 +26,7 @@ test('a thousand departures later the first one still has to join anew', () => {
   expect(whyGone(read, keyOf(1000))).toBeNull();
   expect(read.departed).toHaveLength(departedMax);
   for (const n of [0, 999])
-    expect(whyGone({ ...read, ...returned(read, keyOf(n)) }, keyOf(n))).toBeNull();
+    expect(whyGone({ ...read, ...withoutDeparture(read, keyOf(n)) }, keyOf(n))).toBeNull();
 });
 
 test('what is kept of them is bounded, also for an older program', () => {

@@ -1,7 +1,7 @@
 /** Two holders of records find out what differs from hashes alone. */
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
-import { bucketOf, differing, markOf, summarize } from '../../../src/mesh/record-buckets.ts';
+import { bucketOf, differingBuckets, markOf, summarize } from '../../../src/mesh/record-buckets.ts';
 import {
   type Digest,
   decodeSummary,
@@ -20,9 +20,9 @@ const digestOf = (nodes: number): Digest =>
 test('the order of records changes no bucket, and an empty digest differs in all', () => {
   const digest = digestOf(100);
   const shuffled = createPrng(1).shuffle(digest);
-  expect(differing(hashesOf(digest), hashesOf(shuffled))).toEqual([]);
-  expect(differing(hashesOf([]), hashesOf([]))).toEqual([]);
-  expect(differing(hashesOf(digest), hashesOf([])).length).toBe(summaryBuckets);
+  expect(differingBuckets(hashesOf(digest), hashesOf(shuffled))).toEqual([]);
+  expect(differingBuckets(hashesOf([]), hashesOf([]))).toEqual([]);
+  expect(differingBuckets(hashesOf(digest), hashesOf([])).length).toBe(summaryBuckets);
 });
 
 test('exactly the buckets of what is newer, older, missing or more differ', () => {
@@ -39,7 +39,9 @@ test('exactly the buckets of what is newer, older, missing or more differ', () =
       if (prng.chance(0.5)) line[3] += 1 + prng.int(3);
       else theirs.splice(at, 1);
     }
-    expect(differing(hashesOf(mine), hashesOf(theirs))).toEqual([...changed].sort((a, b) => a - b));
+    expect(differingBuckets(hashesOf(mine), hashesOf(theirs))).toEqual(
+      [...changed].sort((a, b) => a - b),
+    );
   }
 });
 

@@ -26,9 +26,10 @@ export interface Redirect {
 }
 
 /** What a rule makes of one path. */
-export type Outcome = Omit<Redirect, 'from'>;
+export type RedirectOutcome = Omit<Redirect, 'from'>;
 
-export const isRedirection = ({ status }: Outcome): boolean => status >= 300 && status < 400;
+export const isRedirection = ({ status }: RedirectOutcome): boolean =>
+  status >= 300 && status < 400;
 
 /** The rule, or the reason why it is not supported. */
 function redirectOf([path = '', to, written = '301', ...more]: string[]): Redirect | string {
@@ -85,8 +86,8 @@ function targetOf(to: string, captures: Captures): string {
 }
 
 /** The outcomes of the first rules that match the path, in their order. */
-export function outcomesOf(rules: readonly Redirect[], path: SitePath): Outcome[] {
-  const outcomes: Outcome[] = [];
+export function outcomesOf(rules: readonly Redirect[], path: SitePath): RedirectOutcome[] {
+  const outcomes: RedirectOutcome[] = [];
   for (const { from, to, status } of rules) {
     const captures = capturesOf(from, path);
     if (captures !== null) outcomes.push({ to: targetOf(to, captures), status });
@@ -96,7 +97,7 @@ export function outcomesOf(rules: readonly Redirect[], path: SitePath): Outcome[
 }
 
 /** Joins the two queries. A parameter of the visitor's replaces the rule's of that name. */
-export function locationOf({ to }: Outcome, search: string): string {
+export function locationOf({ to }: RedirectOutcome, search: string): string {
   const ascii = to.toWellFormed().replace(/[^!-~]+/g, encodeURIComponent);
   const [, path = '', own = '', fragment = ''] = /^([^?#]*)\??([^#]*)(.*)$/s.exec(ascii) ?? [];
   const keyOf = (pair: string): string => percentDecoded(pair.replace(/=.*/s, ''));

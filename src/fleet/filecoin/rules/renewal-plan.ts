@@ -7,13 +7,13 @@ import { archiveOf } from '../../../wire/chain-archives.ts';
 import type { RenewalOrder } from '../../../wire/daemon-message.ts';
 
 /** Where a snapshot comes from, unless a member has a verified copy of it. */
-export type Origin =
+export type SnapshotOrigin =
   | { readonly type: 'url' | 'file'; readonly location: string }
   | { readonly type: 'export' };
 
 export interface RenewalPlan {
   readonly startedAt: string;
-  readonly origin: Origin;
+  readonly origin: SnapshotOrigin;
   /** Names the origin among the members. */
   readonly key: string;
   /** No source is named or configured, so any member's verified file is as good as an export. */
@@ -43,7 +43,7 @@ export const nothingToCompare = "no node is synced, so the snapshot's branch is 
 const isUrl = (text: string): boolean => /^https?:\/\//.test(text) && URL.canParse(text);
 
 /** Leaves out the secrets of a URL. */
-export function originText(origin: Origin): string {
+export function originText(origin: SnapshotOrigin): string {
   if (origin.type === 'export') return "a member's export";
   if (origin.type === 'file') return origin.location;
   const url = new URL(origin.location);
@@ -59,7 +59,7 @@ export function confirmationError(source: string, facts: OrderFacts): AgentError
   return new AgentError('needs-confirmation', `${text}${warning}`);
 }
 
-function urlOrigin(location: string): Origin {
+function urlOrigin(location: string): SnapshotOrigin {
   const { username, password } = new URL(location);
   try {
     decodeURIComponent(`${username}:${password}`);
@@ -69,13 +69,13 @@ function urlOrigin(location: string): Origin {
   return { type: 'url', location };
 }
 
-function originNamed(from: string): Origin {
+function originNamed(from: string): SnapshotOrigin {
   if (isUrl(from)) return urlOrigin(from);
   if (from.startsWith('/')) return { type: 'file', location: from };
   throw new AgentError('bad-request', 'from: it takes an absolute path, or an http(s) URL');
 }
 
-export function chooseOrigin(order: RenewalOrder, facts: OrderFacts): Origin {
+export function chooseOrigin(order: RenewalOrder, facts: OrderFacts): SnapshotOrigin {
   const { setting, hasDonor } = facts;
   if (order.from !== null && order.fromMember)
     throw new AgentError('bad-request', 'from and fromMember exclude each other');

@@ -21,7 +21,14 @@ import type { Exchange, Route } from '../../server/route.ts';
 import { command } from '../command.ts';
 import { peersOf } from '../members.ts';
 import { type OptionRules, type Options, off, unsupported } from '../options.ts';
-import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
+import {
+  commaSeparated,
+  joinShortTexts,
+  jsonHeaders,
+  mapItems,
+  sendLines,
+  sendPieces,
+} from '../streams.ts';
 import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
 import {
   asListed,
@@ -193,7 +200,7 @@ export function createRestPinRoutes(agent: Deps): Route[] {
     if (types.some((type) => !pinTypes.includes(type)))
       throw new AgentError('bad-request', 'invalid filter value');
     const listed = types.includes('all') || types.includes('pin') ? listedPins(pins) : [];
-    return sendLines(reply, mapped(listed, pinJson), noContent);
+    return sendLines(reply, mapItems(listed, pinJson), noContent);
   }
 
   const writeRules = [pinRules, { known: ['pin-update'] }];
@@ -205,8 +212,12 @@ export function createRestPinRoutes(agent: Deps): Route[] {
     command('POST', '/add', 'upload', [pinRules, addRules, restAddRules], (options, exchange) => {
       const outputs = added(agent, options, exchange);
       if (options.flag('stream-channels', true)) return sendLines(exchange.reply, outputs);
-      const texts = mapped(outputs, (output) => JSON.stringify(output));
-      return sendPieces(exchange.reply, joined(enclosed('[', texts, ']\n')), jsonHeaders);
+      const texts = mapItems(outputs, (output) => JSON.stringify(output));
+      return sendPieces(
+        exchange.reply,
+        joinShortTexts(commaSeparated('[', texts, ']\n')),
+        jsonHeaders,
+      );
     }),
     ...targets.flatMap(([url, textOf]) => [
       command('POST', url, 'write', writeRules, (options, exchange) =>

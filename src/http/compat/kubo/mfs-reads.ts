@@ -12,7 +12,7 @@ import { blockByBlock } from '../../server/byte-range.ts';
 import { readersOf } from '../../server/readers.ts';
 import { goModes } from '../go-attributes.ts';
 import { off } from '../options.ts';
-import { enclosed, joined, jsonHeaders, sendPieces } from '../streams.ts';
+import { commaSeparated, joinShortTexts, jsonHeaders, sendPieces } from '../streams.ts';
 import { type Call, one, optional, type RpcCommand } from './command.ts';
 import {
   checkedPath,
@@ -61,7 +61,11 @@ async function ls(agent: MfsDeps, call: Call) {
   if (node.entry.type === 'directory' && node.entry.node.Links.length === 0)
     return { Entries: null };
   const entries = listed(split(path)[1], node, call.options.flag('long'));
-  return sendPieces(call.reply, joined(enclosed('{"Entries":[', entries, ']}\n')), jsonHeaders);
+  return sendPieces(
+    call.reply,
+    joinShortTexts(commaSeparated('{"Entries":[', entries, ']}\n')),
+    jsonHeaders,
+  );
 }
 
 function attributesJson(entry: Entry): object {

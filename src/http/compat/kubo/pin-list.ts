@@ -4,7 +4,14 @@ import { AgentError } from '../../../base/error.ts';
 import { parseCid, rawCode } from '../../../content/formats/cid-text.ts';
 import { edgesBelow, noteSeen, type Seen, seenKey } from '../../../content/formats/dag-edges.ts';
 import type { Agent } from '../../agent.ts';
-import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
+import {
+  commaSeparated,
+  joinShortTexts,
+  jsonHeaders,
+  mapItems,
+  sendLines,
+  sendPieces,
+} from '../streams.ts';
 import { findPin, type ListedPin, listedPins } from '../users-pins.ts';
 import { type Call, type RpcCommand, some } from './command.ts';
 import { admitWalk } from './dags.ts';
@@ -37,7 +44,7 @@ async function* pinRows({ pinset }: Deps, { args, options }: Call): AsyncGenerat
   }
   if (args.length > 0) return;
   const part = options.text('name') ?? '';
-  for await (const row of mapped(listedPins(pinset.pins), rowOf))
+  for await (const row of mapItems(listedPins(pinset.pins), rowOf))
     if (hasType(row) && row.Name.includes(part)) yield row;
 }
 
@@ -59,7 +66,7 @@ async function* blocksBelowPins(agent: Deps, signal: AbortSignal) {
 async function* indirectRows(agent: Deps, call: Call): AsyncGenerator<Row> {
   const blocks = blocksBelowPins(agent, admitWalk(agent, call));
   if (call.args.length === 0)
-    return yield* mapped(blocks, ({ cid }) => ({ Cid: `${cid}`, Type: 'indirect', Name: '' }));
+    return yield* mapItems(blocks, ({ cid }) => ({ Cid: `${cid}`, Type: 'indirect', Name: '' }));
   const wanted = new Map<string, { path: string; Cid: string }>();
   for (const path of call.args) {
     const { cid } = await targetOf(agent, path);
@@ -83,10 +90,13 @@ function list(agent: Deps, call: Call) {
   if (options.flag('stream'))
     return sendLines(
       reply,
-      mapped(rows, (row) => ({ Cid: row.Cid, ...fieldsOf(row) })),
+      mapItems(rows, (row) => ({ Cid: row.Cid, ...fieldsOf(row) })),
     );
-  const keys = mapped(rows, (row) => `${JSON.stringify(row.Cid)}:${JSON.stringify(fieldsOf(row))}`);
-  return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
+  const keys = mapItems(
+    rows,
+    (row) => `${JSON.stringify(row.Cid)}:${JSON.stringify(fieldsOf(row))}`,
+  );
+  return sendPieces(reply, joinShortTexts(commaSeparated('{"Keys":{', keys, '}}\n')), jsonHeaders);
 }
 
 async function* storedCids(agent: Deps, signal: AbortSignal): AsyncGenerator<CID> {

@@ -15,7 +15,14 @@ import { blockByBlock } from '../../server/byte-range.ts';
 import { readersOf } from '../../server/readers.ts';
 import { listedAttributes } from '../go-attributes.ts';
 import { malformed, type Options } from '../options.ts';
-import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
+import {
+  commaSeparated,
+  joinShortTexts,
+  jsonHeaders,
+  mapItems,
+  sendLines,
+  sendPieces,
+} from '../streams.ts';
 import { type Call, one, type RpcCommand, some } from './command.ts';
 import { lastNameOf, targetOf } from './paths.ts';
 
@@ -103,13 +110,13 @@ function ls(agent: Deps, call: Call) {
   async function* whole(): AsyncGenerator<string> {
     for (const [i, path] of paths.entries()) {
       const open = `${i === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(path)},"Links":[`;
-      const links = mapped(linksAt(agent, path, options), (link) => JSON.stringify(link));
-      yield* enclosed(open, links, ']}');
+      const links = mapItems(linksAt(agent, path, options), (link) => JSON.stringify(link));
+      yield* commaSeparated(open, links, ']}');
     }
     yield ']}\n';
   }
   if (options.flag('stream')) return sendLines(call.reply, lines());
-  return sendPieces(call.reply, joined(whole()), jsonHeaders);
+  return sendPieces(call.reply, joinShortTexts(whole()), jsonHeaders);
 }
 
 function gzipped(bytes: AsyncIterable<Uint8Array>, level: number): AsyncIterable<Uint8Array> {

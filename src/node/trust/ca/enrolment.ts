@@ -32,7 +32,7 @@ import { revokedMark, sharingRoles } from '../../../wire/shared-token.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AgentMetrics } from '../../telemetry/metrics.ts';
 import type { IdentityApi, RequestServer, TokenMade, TokenReport, TokenWish } from '../api.ts';
-import { claimsFor, keysOf, renewed, signCertificate } from '../credentials.ts';
+import { claimsFor, keysOf, renewedClaims, signCertificate } from '../credentials.ts';
 import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
 import { checkRank } from '../rules/role-rules.ts';
@@ -276,7 +276,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     if (record === undefined)
       throw new AgentError('forbidden', `${name} is no longer a member and must join again`);
     const claims = nextClaims(examined, record, trust.issued(from)?.claims.gen ?? 1);
-    const next = await issue(renewed(claims, clock.wallMs()));
+    const next = await issue(renewedClaims(claims, clock.wallMs()));
     deps.event('certificate-renewed', { name, peer: from });
     const chain = trust.authorities.chain();
     return encodeEnrolment({ certificate: next, ...(chain.length > 0 && { chain: [...chain] }) });

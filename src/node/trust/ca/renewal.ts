@@ -13,7 +13,7 @@ import { decodeClaims, isEarly, refusalOfClaims } from '../../../wire/certificat
 import { type AuthorityPair, encodeEnrolment, renewSchema } from '../../../wire/enrolment.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import type { ClockWatch } from '../clock-watch.ts';
-import { renewed, signCertificate } from '../credentials.ts';
+import { renewedClaims, signCertificate } from '../credentials.ts';
 import type { Shown } from '../rules/certificate-policy.ts';
 import { endsSoon, isOutdated } from '../rules/renewal.ts';
 import { kidOf } from '../signatures.ts';
@@ -123,7 +123,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
   async function signOwn(secret: AuthorityPair): Promise<string> {
     if (isUntimely() && (await deps.clocks.isContradicted()))
       throw new AgentError(clocksDiffer, "the clocks of most voters contradict this master's");
-    return signCertificate(secret, renewed(trust.own().claims, clock.wallMs()));
+    return signCertificate(secret, renewedClaims(trust.own().claims, clock.wallMs()));
   }
 
   async function next(): Promise<string> {

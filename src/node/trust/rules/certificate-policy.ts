@@ -33,7 +33,7 @@ export interface Examined {
   readonly counts: boolean;
 }
 
-export type Verdict =
+export type TrustVerdict =
   | { readonly certificate: Certificate; readonly refusal: null }
   | { readonly certificate: null; readonly refusal: Refusal };
 
@@ -68,7 +68,7 @@ export interface CertificatePolicy {
    */
   learn(peer: PeerId, found: Shown): Certificate;
   /** The peer's effective certificate now, or the reason for refusing it. */
-  judge(peer: PeerId): Verdict;
+  judge(peer: PeerId): TrustVerdict;
   /** The newest claims of a key that presents a certificate, ignoring the validity period. */
   examine(peer: PeerId, found: Shown): Examined;
 }

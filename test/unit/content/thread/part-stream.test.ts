@@ -4,11 +4,11 @@ import {
   createChunker,
   createPartReader,
   createPartWriter,
-  type Part,
   partBytesMax,
+  type StreamPart,
 } from '../../../../src/content/thread/part-stream.ts';
 
-const part = (bytes: number): Part => ({
+const part = (bytes: number): StreamPart => ({
   path: 'p',
   isDirectory: false,
   bytes: new Uint8Array(bytes),

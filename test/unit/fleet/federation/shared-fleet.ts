@@ -11,7 +11,7 @@ import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
 import {
   createMirrorChanges,
-  type Target,
+  type MirrorTarget,
 } from '../../../../src/fleet/federation/mirror-changes.ts';
 import { peerAnswersOf } from '../../../../src/fleet/federation/peer-pinsets.ts';
 import { readServicePinset } from '../../../../src/fleet/federation/service-pinset.ts';
@@ -202,7 +202,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
     const signal = AbortSignal.any([]);
     const there = await readServicePinset(service.client, signal, () => {}, sightings.recorder());
     meanwhile();
-    const to = { client: service.client, node } as unknown as Target;
+    const to = { client: service.client, node } as unknown as MirrorTarget;
     await shared.takeIn({ to, record, there }, false);
     const ours = pins().map(({ cid }) => cid);
     const cids = [...new Set([...ours, ...there.ourCids(null, 10_000)])];

@@ -7,13 +7,13 @@ import {
   withOutcome,
   withoutRejection,
 } from '../../../../src/operations/update/cluster-record.ts';
-import type { Outcome } from '../../../../src/operations/update/state.ts';
+import type { UpdateOutcome } from '../../../../src/operations/update/state.ts';
 
 const id = 'a'.repeat(40);
 const empty = recordSchema.parse({});
 const trying = { ...empty, turn: { node: 'first', release: id, untilMs: 1000 } };
 const asker = { name: 'second', release: id, wallMs: 0, isMember: () => true };
-const after = (result: Outcome['result'], record: UpdateRecord = trying, release = id) =>
+const after = (result: UpdateOutcome['result'], record: UpdateRecord = trying, release = id) =>
   withOutcome(
     record,
     'first',
