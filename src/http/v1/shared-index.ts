@@ -39,6 +39,10 @@ function batchTimeoutMs(operations: readonly unknown[]): number {
   return Math.min(timeoutMsMax, timeoutMsDefault + transitMs);
 }
 
+const committedText =
+  'Committed, and durable on a majority. A read on a follower may lack it for a moment, ' +
+  'unless it asks for `consistency=linearizable`';
+
 const key = z.string().min(1).max(keyCharactersMax);
 const ownKey = key.refine(
   (text) => !isReserved(text),
@@ -231,7 +235,7 @@ export function createIndexRoutes(
       headers: writeHeaders,
       answers: {
         200: {
-          description: 'Committed on a majority, durable there, applied here',
+          description: committedText,
           schema: 'IndexWritten',
         },
         409: { description: 'Another version is there: `currentVersion`' },
@@ -249,7 +253,7 @@ export function createIndexRoutes(
       query: writeQuery,
       headers: writeHeaders,
       answers: {
-        200: { description: 'Committed and applied', schema: 'IndexWritten' },
+        200: { description: committedText, schema: 'IndexWritten' },
         404: { description: 'No such entry' },
         409: { description: 'Another version is there: `currentVersion`' },
       },
