@@ -6,11 +6,11 @@
 import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { createLoopLag } from './loop-lag.ts';
 
-export type WriteStage = 'queue' | 'fsync' | 'commit' | 'apply' | 'answer';
+export type Stage = 'queue' | 'fsync' | 'commit' | 'apply' | 'answer';
 
 export interface AgentMetrics {
   readonly registry: Registry;
-  stage(stage: WriteStage, ms: number): void;
+  stage(stage: Stage, ms: number): void;
   count(name: CounterName, by?: number): void;
   /** A gauge whose value is asked for at each scrape; null: not known, so it has no sample. */
   gauge(name: string, help: string, read: () => number | null): void;
@@ -105,7 +105,7 @@ export function createMetrics(): AgentMetrics {
     buckets: stageBuckets,
     registers: [registry],
   });
-  const byStage = new Map<WriteStage, { observe(value: number): void }>(
+  const byStage = new Map<Stage, { observe(value: number): void }>(
     (['queue', 'fsync', 'commit', 'apply', 'answer'] as const).map((stage) => [
       stage,
       stages.labels(stage),
