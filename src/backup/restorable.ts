@@ -20,9 +20,9 @@ import { findEntry, leadsToShard } from '../content/formats/tree-edit/folders.ts
 import type { WrittenLink } from '../content/formats/usual-links.ts';
 import { nullIfLost } from './repository.ts';
 import type { Listed, Snapshot } from './snapshots.ts';
-import type { MadeBlocks, StoredDags } from './stored-dags.ts';
+import type { RewrittenBlocks, StoredDags } from './stored-dags.ts';
 
-/** What a name or a pin was at some time. */
+/** The state of a name or a pin at some time. */
 export interface State {
   readonly cid: CID;
   readonly snapshot: Snapshot;
@@ -53,14 +53,14 @@ export interface Restorable {
   readonly skipped: readonly State[];
   readonly losses: readonly Loss[];
   /** The folder blocks that were rewritten to replace or omit the lost paths. */
-  readonly made: MadeBlocks;
+  readonly rewrittenBlocks: RewrittenBlocks;
   /** The newest state that needs no repair. */
   readonly lastWhole: State | null;
 }
 
 type Dags = Pick<StoredDags, 'statesOf' | 'load'>;
 
-/** What a state has at some path. */
+/** The file or folder that a state has at some path. */
 interface Version extends Linked {
   readonly state: State;
 }
@@ -177,7 +177,7 @@ async function repairLinks(
   return repaired;
 }
 
-/** What a state has at a path. */
+/** Finds the file or folder that a state has at a path. */
 export async function lookUp(
   dags: Dags,
   { cid }: Pick<State, 'cid'>,
@@ -219,7 +219,7 @@ export async function restorable(
     found: left && { state: left.state, root: left.cid },
     skipped: left === null ? tried : tried.slice(0, tried.indexOf(left.state)),
     losses: repair.losses,
-    made: repair.folders.written,
+    rewrittenBlocks: repair.folders.written,
     lastWhole,
   };
 }

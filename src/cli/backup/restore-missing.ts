@@ -17,10 +17,11 @@ import { giveUpText } from '../../wording/copy-text.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import { namesIn } from '../commands/name.ts';
-import { type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { namedPinText, type Options } from './file-backup.ts';
+import { namedPinText } from './file-backup.ts';
+import type { RestoreOptions } from './options.ts';
 import { shortfallsText, shownShortfall } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
 import { uploadDags } from './upload-dags.ts';
@@ -111,7 +112,7 @@ async function sendAll(restoring: Restoring, client: Client): Promise<Sent> {
   return sent;
 }
 
-async function supplyMissing(restoring: Restoring, client: Client): Promise<Outcome> {
+async function supplyMissing(restoring: Restoring, client: Client): Promise<CommandOutcome> {
   const { contents, scope, options, target } = restoring;
   const { errors, ...sent } = await sendAll(restoring, client);
   const broken = [...errors].flatMap(([pin, error]): BrokenPin | [] => {
@@ -149,7 +150,7 @@ async function supplyMissing(restoring: Restoring, client: Client): Promise<Outc
   };
 }
 
-export const restoreMissing = (options: Options, io: Io): Promise<Outcome> =>
+export const restoreMissing = (options: RestoreOptions, io: Io): Promise<CommandOutcome> =>
   withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => supplyMissing(restoring, client)),
   );

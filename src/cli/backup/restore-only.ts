@@ -16,12 +16,12 @@ import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { nullIfMissing } from '../client/failure.ts';
-import { type Outcome, withAgentClient } from '../connection.ts';
+import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { cidPlaceOf } from '../pin-name.ts';
 import { firstOf } from '../table.ts';
-import type { Options } from './file-backup.ts';
-import { type Found, lacksCopy, type Restored, supply } from './found-content.ts';
+import { lacksCopy, type Restored, type RestoreSource, supply } from './found-content.ts';
+import type { RestoreOptions } from './options.ts';
 import { restoreName, unchanged } from './restore-name.ts';
 import { lossesText, shownLosses } from './shortfall-text.ts';
 import { type Restoring, withRestoring } from './target-contents.ts';
@@ -72,7 +72,7 @@ async function pinCalled({ contents, scope }: Restoring, text: string): Promise<
 const rootText = ({ type, id }: Wanted): string => (type === 'name' ? `@${id}` : id);
 
 async function restorePin(
-  found: Found,
+  found: RestoreSource,
   listed: Listed | undefined,
   wanted: Wanted,
 ): Promise<Restored> {
@@ -146,7 +146,7 @@ async function isBetterInCluster(
   return now?.cid === cidText(newest.cid) && !(await lacksCopy(client, now.cid));
 }
 
-/** Nobody knows whether an earlier version was ever public. */
+/** A backup does not record whether an earlier version was ever public. */
 const wasPublic = ({ listed, isCurrent }: State): boolean =>
   isCurrent && listed?.type === 'name' && listed.public;
 
@@ -182,7 +182,14 @@ async function attempt(
     };
   const { state, root } = left.found;
   const { snapshot } = state;
-  const found = { ...restoring, client, snapshot, shown: text, root, made: left.made };
+  const found = {
+    ...restoring,
+    client,
+    snapshot,
+    shown: text,
+    root,
+    rewrittenBlocks: left.rewrittenBlocks,
+  };
   const sources = [state, ...left.losses.flatMap(({ older }) => older ?? [])];
   const mayPublish = options.yes === true || sources.every(wasPublic);
   const { listed, snapshot: settingsFrom } = states[0] ?? state;
@@ -210,10 +217,10 @@ async function restoreOne(
   });
 }
 
-async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome> {
+async function restoreAll(restoring: Restoring, client: Client): Promise<CommandOutcome> {
   const { contents, scope, options, io } = restoring;
   const all: Wanted[] = [];
-  for (const text of options.only as string[])
+  for (const text of options.only ?? [])
     all.push(referenceOf(text) ?? (await pinCalled(restoring, text)));
   const names = all.filter(({ type }) => type === 'name').map(({ id }) => id);
   const ofNames = await statesOfNames(contents, scope, names);
@@ -227,7 +234,7 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
     if (damage !== null) damages.push(damage);
     if (restored === null) continue;
     const { snapshot, notes, lacks, ...one } = restored;
-    // What is done is shown at once, since a later one may fail.
+    // Each result is printed at once, since a later restore may fail.
     if (!options.json)
       io.out(
         `${only} from ${snapshotText(snapshot)} ${notes.join(`\n${only} `)}\n` +
@@ -250,9 +257,9 @@ async function restoreAll(restoring: Restoring, client: Client): Promise<Outcome
   return { ...outcome, lacks: reasons.filter(Boolean).join('; '), code: 'damaged' };
 }
 
-export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
+export function restoreOnly(options: RestoreOptions, io: Io): Promise<CommandOutcome> {
   // A malformed reference is refused before the target is opened.
-  for (const text of options.only as string[]) referenceOf(text);
+  for (const text of options.only ?? []) referenceOf(text);
   return withRestoring(options, io, (restoring) =>
     withAgentClient(options, io, (client) => restoreAll(restoring, client)),
   );

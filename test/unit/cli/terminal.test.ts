@@ -7,7 +7,7 @@ import { processIo } from '../../../src/cli/io.ts';
 import { createProgram } from '../../../src/cli/program.ts';
 import { progressLine } from '../../../src/cli/progress.ts';
 import { tableOf } from '../../../src/cli/table.ts';
-import { paint, useTerminalOf, widthOf, wrapped } from '../../../src/cli/terminal.ts';
+import { paint, useTerminalOf, widthOf, wrapText } from '../../../src/cli/terminal.ts';
 import { version } from '../../../src/system/version.ts';
 import { commandLine, scratchHome } from './command-line.ts';
 
@@ -88,9 +88,9 @@ test('wide characters count twice', () => {
 
 test('text hangs beside its label, and a command stays on one line', () => {
   const text = 'warning   It is down. Run `bellwether forget w1` now.\n';
-  expect(wrapped(text)).toBe(text);
+  expect(wrapText(text)).toBe(text);
   narrow(40);
-  expect(wrapped(text)).toBe('warning   It is down. Run\n          `bellwether forget w1` now.\n');
+  expect(wrapText(text)).toBe('warning   It is down. Run\n          `bellwether forget w1` now.\n');
 });
 
 test.each([79, 39, 19])('progress fits %i columns', (width) => {
@@ -131,7 +131,7 @@ test('add takes labels and prints only the CID, and pin rm takes several', async
   expect((await run(['pin', 'rm', first, cid])).out).toBe(`unpinned ${first}\nunpinned ${cid}\n`);
 });
 
-test('a minimum beyond the number of nodes is told at once', async () => {
+test('a minimum above the number of nodes is reported at once', async () => {
   const { run, write } = await commandLine();
   const { code, err } = await run(['add', write('a.txt'), '--min', '5']);
   expect([code, err]).toEqual([0, expect.stringContaining('5 copies need 5 masters or workers')]);
@@ -145,9 +145,9 @@ test('undrain names a node that is not draining', async () => {
 
 test('a command is broken so that a shell still takes it, and only once', () => {
   narrow(40);
-  const text = wrapped("start it: bellwether agent --data '/srv/the first master' --service");
+  const text = wrapText("start it: bellwether agent --data '/srv/the first master' --service");
   expect(text).toBe(
     "start it:\n  bellwether agent --data \\\n    '/srv/the first master' --service",
   );
-  expect(wrapped(text)).toBe(text);
+  expect(wrapText(text)).toBe(text);
 });

@@ -5,7 +5,7 @@ import { createServer as createTcp, type Server } from 'node:net';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { explained } from '../../../src/cli/client/failure.ts';
+import { explainFailure } from '../../../src/cli/client/failure.ts';
 import type { Client } from '../../../src/client/index.ts';
 import { agent, answer, clientOf, eager, listen, never, short } from './servers.ts';
 
@@ -13,7 +13,7 @@ const once = { retryMs: 0, liveness: short };
 const alive = answer({ alive: true });
 const entry = { type: 'embeddings', key: 'k', body: {} } as const;
 
-describe('an agent that says nothing any more', () => {
+describe('an agent that has gone silent', () => {
   test('a read ends as hung, and says what to look at', async () => {
     const client = clientOf(await listen(createTcp()), once);
     const failure = await client.getStatus().catch((thrown: unknown) => thrown);
@@ -22,7 +22,7 @@ describe('an agent that says nothing any more', () => {
       reason: 'hung',
       message: expect.stringMatching(/answered nothing for .* s: .* hangs or is suspended/),
     });
-    expect(explained(failure)).toMatchObject({ exit: 'no agent' });
+    expect(explainFailure(failure)).toMatchObject({ exit: 'no agent' });
   });
 
   test('the outcome of a write is unknown', async () => {
@@ -30,7 +30,7 @@ describe('an agent that says nothing any more', () => {
     const failure = await clientOf(url, once)
       .putIndexEntry(entry)
       .catch((thrown: unknown) => thrown);
-    expect(explained(failure)).toMatchObject({
+    expect(explainFailure(failure)).toMatchObject({
       code: 'outcome-unknown',
       message: expect.stringContaining('may still take effect'),
     });
@@ -80,7 +80,7 @@ describe('an agent that says nothing any more', () => {
   });
 });
 
-describe('what is no agent', () => {
+describe('a server that is no agent', () => {
   test.each<[string, Server]>([
     ['another protocol', createTcp((socket) => void socket.end('SSH-2.0-OpenSSH_9.6\r\n'))],
     ['a page', createServer((_, reply) => void reply.end('<html>'))],
@@ -88,7 +88,7 @@ describe('what is no agent', () => {
     ['another JSON API', createServer(answer({ error: 'Not Found' }, 404))],
   ])('%s is told as such, at once', async (_, server) => {
     const client = clientOf(await listen(server), { retryMs: Infinity });
-    expect(await client.getStatus().catch(explained)).toMatchObject({
+    expect(await client.getStatus().catch(explainFailure)).toMatchObject({
       exit: 'no agent',
       message: expect.stringMatching(/^what answers at http:\S+ is no agent: /),
     });

@@ -1,12 +1,12 @@
 /** The sentences for each kind of incident, and that they agree with the planner's rules. */
 import { expect, test } from 'vitest';
 import { fullStoresAfter } from '../../../../src/monitoring/rules/full-stores.ts';
-import {
-  type CopyOutlook,
-  incidentsOf,
-  type MemberSituation,
-  type Situation,
-} from '../../../../src/monitoring/rules/incidents.ts';
+import { incidentsOf } from '../../../../src/monitoring/rules/incidents.ts';
+import type {
+  CopyOutlook,
+  MemberSituation,
+  Situation,
+} from '../../../../src/monitoring/rules/situation.ts';
 
 const minutes = (count: number): number => count * 60_000;
 const down = { state: 'failed', lastSeenMs: minutes(4.2), canVote: false } as const;
@@ -191,7 +191,7 @@ test('a daemon that should run is named with its machine, and one that was stopp
   );
 });
 
-test('pins that lack copies are told unless they are new, and at once if nodes are too few', () => {
+test('pins that lack copies are reported unless they are new, and at once if nodes are too few', () => {
   const replication = { underReplicated: 1, fetching: 0 };
   const since = (forMs: number) => [alert('under-replicated', null, forMs, false)];
   expect(textsOf({}, { replication, alerts: since(2000) })).toEqual([]);
@@ -239,7 +239,7 @@ test('a rule that names nodes of another cluster is not met by adding any machin
   expect(texts.join()).not.toContain('add a machine');
 });
 
-test('a store that is down is told, and one that only starts is not', () => {
+test('a store that is down is an incident, and one that is starting is not', () => {
   const of = (cause: string) => textsOf({}, { replication: leaderSays(0, minutes(2), cause) });
   expect(of('store-down')[0]).toMatch(/^The copies on worker-2 .* 2 min: .* within 8 min/);
   expect(of('starting')).toEqual([]);
