@@ -77,6 +77,28 @@ const withoutPinExpiries = (exchange: Exchange): Exchange =>
     exchange.path === '/v1/pins' && key === 'expiresAt' && value !== null ? undefined : value,
   );
 
+/**
+ * A restored node may verify an earlier edit of a name before the latest. The leader then holds the
+ * earlier one for a moment (stranded-pins.ts), which writes its pin and its count again. So their
+ * entry numbers may differ. The name's history still shows that the pin belongs to the name.
+ */
+function withoutRewrites(exchanges: readonly Exchange[]): Exchange[] {
+  const earlierEdits = exchanges
+    .filter(({ path }) => /^\/v1\/names\/.*\/history$/.test(path))
+    .flatMap(({ answer }) =>
+      (answer as { versions: { cid: string; edited?: boolean }[] }).versions.slice(1),
+    )
+    .flatMap(({ cid, edited }) => (edited ? [cid] : []));
+  const revive = (_key: string, row: Record<string, unknown> | null) => {
+    if (earlierEdits.some((cid) => row?.given === cid)) delete row?.version;
+    if (!earlierEdits.some((cid) => row?.key === `$bw/pinning/cid/${cid}`)) return row;
+    const { key, value } = row as { key: string; value: Record<string, unknown> };
+    delete value.pinVersion;
+    return { key, value };
+  };
+  return JSON.parse(JSON.stringify(exchanges), revive);
+}
+
 async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
   cluster.start(name);
   await cluster.leader();
@@ -155,7 +177,9 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
     const { federation } = recording;
     const hasGateway = exchanges.some(isShareLink);
     const { env, offsetMs } = clockAt(endedAtMs);
-    const backedUp = exchanges.filter(({ inBackup }) => inBackup).map(withoutPinExpiries);
+    const backedUp = withoutRewrites(
+      exchanges.filter(({ inBackup }) => inBackup).map(withoutPinExpiries),
+    );
     const adminToken = exchanges.find(({ path }) => path === '/v1/api-tokens')?.token;
 
     /** A restore makes a new CA, which has not signed the admin token. The node's own stands in. */
