@@ -154,7 +154,7 @@ test('a share without a gateway gives the path of its link, and says how to open
   await press('Share dropped');
   await confirm('Make the link');
   await sees('No member runs a public gateway');
-  expect(await page.getByRole('dialog').textContent()).toMatch(/--gateway-port 8080.*\/share\//);
+  expect(await page.getByRole('dialog').textContent()).toMatch(/--gateway-port 8088.*\/share\//);
   await confirm('Close');
 });
 

@@ -30,7 +30,7 @@ function caddyfileOf(gatewayPort: number, httpsPort: number): string {
     .replace('{\n', `{\n${local.join('\n')}\n`)
     .replace('https:// {', `https://:${httpsPort} {\nbind 127.0.0.1`)
     .replace('on_demand\n', 'on_demand\nissuer internal\n')
-    .replaceAll(':8080', `:${gatewayPort}`);
+    .replaceAll(':8088', `:${gatewayPort}`);
 }
 
 export async function startCaddy(dir: string, gatewayPort: number): Promise<Caddy> {

@@ -8,7 +8,7 @@ import { tableOf } from '../table.ts';
 /** `url` is null if the node that answered knows no public gateway. */
 export const publicText = (url: string | null): string =>
   url === null
-    ? 'public, but no gateway is known; start an agent with --gateway-port 8080\n'
+    ? 'public, but no gateway is known; start an agent with --gateway-port 8088\n'
     : `public at ${url}\n`;
 
 /** Applies `--public` or `--no-public` to a pin, and returns the line that says so. */

@@ -18,9 +18,9 @@ const NoGateway = (): VNode => (
   <>
     <p class="notice warn">No member runs a public gateway, so this is only the link's path.</p>
     <p>
-      Restart an agent with <code class="whole">--gateway-port 8080</code>, or set{' '}
+      Restart an agent with <code class="whole">--gateway-port 8088</code>, or set{' '}
       <code>gateway.port</code> in its configuration. The link is then{' '}
-      <code class="whole">http://HOST:8080</code> and the path.
+      <code class="whole">http://HOST:8088</code> and the path.
     </p>
   </>
 );
