@@ -2,6 +2,7 @@
 // (smoke.mjs). CORPUS stands for a generated collection.
 export const benchmarks = {
   writes: { folder: 'consensus', smallest: '--seconds 1' },
+  start: { folder: 'consensus', smallest: '--seconds 1' },
   failover: { folder: 'consensus', smallest: '' },
   cost: { folder: 'consensus', smallest: '--count 5 --seconds 1' },
   locks: { folder: 'consensus', smallest: '--count 5 --seconds 1' },

@@ -3,29 +3,26 @@
 // applied; alternating with etcd over its JSON gateway, by the same load tool on the same disk. Tells
 // also where the time goes, from the agents' own stage timings and CPU time.
 // --only takes the cases with these numbers of clients, such as 1,64.
-import { execFile } from 'node:child_process';
+// With `--release COMMIT`, it runs writes-paired.mjs instead.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { startCluster, tokenOf } from '../harness/cluster.mjs';
 import { cpuSecondsOf } from '../harness/cpu-time.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
 import { metricsOf } from '../harness/metrics.mjs';
 import { startEtcd } from '../peers/etcd.mjs';
+import { loadOn } from './write-load.mjs';
+import { writesBesideRelease } from './writes-paired.mjs';
 
 export const peers = ['etcd'];
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
-const execute = promisify(execFile);
 const cases = [
   { clients: 1, batch: 1 },
   { clients: 64, batch: 1 },
   { clients: 512, batch: 1 },
   { clients: 8, batch: 100 },
 ];
-const warmupSeconds = 2;
 /** Before the first round, of both: what runs hot is compiled while it runs. */
 const compileSeconds = 10;
 const stageNames = ['queue', 'fsync', 'commit', 'apply', 'answer'];
@@ -56,14 +53,6 @@ const sum = (list) => list.reduce((total, each) => total + each, 0);
 
 /** Microseconds of processor time that a write costs, over all voters and the load tool. */
 const cpuUsPerWrite = (load, voterS) => rounded(((load.cpuS + voterS) / load.writes) * 1e6, 1);
-
-async function loadOn(task, seconds) {
-  const script = join(root, 'bench/consensus/load-client.mjs');
-  const whole = { host: '127.0.0.1', seconds, warmupSeconds, ...task };
-  const startedMs = performance.now();
-  const { stdout } = await execute(process.execPath, [script, JSON.stringify(whole)]);
-  return { ...JSON.parse(stdout), elapsedS: (performance.now() - startedMs) / 1000 };
-}
 
 async function measure({ cluster, node }, { clients, batch }, seconds) {
   const prefix = `b${clients}-${batch}-${Date.now()}`;
@@ -129,7 +118,8 @@ function profileText(details, fsyncMs) {
   return lines.join('\n');
 }
 
-export async function run({ only, rounds, seconds, say }) {
+export async function run({ only, release, rounds, seconds, say }) {
+  if (release !== undefined) return writesBesideRelease({ release, rounds, seconds, say });
   const counts = cases.map(({ clients }) => String(clients));
   const wanted = only?.split(',') ?? counts;
   if (!wanted.every((count) => counts.includes(count)))

@@ -18,6 +18,7 @@ import { processIo } from '../../src/cli/io.ts';
 import { runProgram } from '../../src/cli/program.ts';
 import { connect } from '../../src/client/connect.ts';
 import { createCluster } from '../../test/e2e/cluster.ts';
+import { cpuMsSinceStart } from './cpu-time.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
@@ -98,13 +99,14 @@ export async function startCluster(say, config = { logLevel: 'warn' }, program =
   const { cluster, startedMs } = started;
   const leader = await until('a leader', 60_000, () => actingLeader(cluster), 5);
   const electionMs = performance.now() - startedMs;
+  const electionCpuMs = cpuMsSinceStart(cluster.nodes.map((node) => node.pid()));
   const node = cluster.node(leader.name);
   await until('all members', 60_000, () => allThere(cluster, node));
   await until(`${voterCount} voters`, 60_000, async () => {
     const voters = await votersKnownTo(node);
     return voters?.length === voterCount ? true : null;
   });
-  return { ...started, node, electionMs };
+  return { ...started, node, electionMs, electionCpuMs };
 }
 
 /** The five agents of the demo, with the demo's timing, once they are settled. */

@@ -15,3 +15,11 @@ export function row({ what, unit, ours, peer = null, peerName = null, digits = 1
   const ratio = ours === null || peer === null || peer === 0 ? null : rounded(ours / peer, 3);
   return { what, unit, ours: rounded(ours, digits), peer: rounded(peer, digits), peerName, ratio };
 }
+
+/** A line from pairs `[ours, theirs]`. Its ratio is the median of the pairs' own ratios. */
+export function pairedRow({ pairs, ...line }) {
+  const ours = median(pairs.map(([own]) => own));
+  const peer = median(pairs.map(([, other]) => other));
+  const ratio = rounded(median(pairs.map(([own, other]) => own / other)), 3);
+  return { ...row({ ...line, ours, peer }), ratio };
+}
