@@ -39,8 +39,8 @@ function undoGlobalLink({ _PACOTE_NO_PREPARE_: gitUrl, npm_config_global_prefix:
 if (process.env.BELLWETHER_SETTING_UP !== root) {
   process.argv.push('--build');
   await import('./setup.mjs');
-  // The code cache itself is not packed, but an agent fills it only if its folder exists.
+  // A Node that the packed code cache does not fit writes its own, but only if this folder exists.
   mkdirSync(join(root, 'dist/cache'), { recursive: true });
-  writeFileSync(join(root, 'dist/cache/README'), 'Node keeps compiled code here.\n');
+  writeFileSync(join(root, 'dist/cache/README'), 'Agents keep compiled code here.\n');
   undoGlobalLink(process.env);
 }

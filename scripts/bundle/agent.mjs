@@ -1,58 +1,81 @@
-// Bundles the agent and each of its threads apart from the commands. esbuild makes a chunk for each
-// set of entries that share code, so from the main bundle a start would load some 500 files.
-import { join, relative } from 'node:path';
+// Bundles the agent and each of its threads apart from the commands, as one script each. V8 can
+// cache a script's code after it has run, but not a module's. A small module loads each script.
 import { build } from 'esbuild';
 import { restFromMain } from './rest-from-main.mjs';
-
-const threads = {
-  'catalog-worker': 'src/store/catalog-worker.ts',
-  'content-worker': 'src/content/thread/content-worker.ts',
-};
 
 /** The modules of the commands that src/cli/main.ts sends here. */
 const commands = /^src\/cli\/(act|commands\/(agent|join))\.ts$/;
 const isOtherCommand = (source, importer) =>
   importer.endsWith('command-modules.ts') && !commands.test(source);
 
-/** What these folders import on demand is needed only by a running agent. */
-const ofAgent = /^src\/(agent|http|monitoring|node|pinset|search)\//;
-
-/**
- * Makes the agent's optional parts import the agent, so that they do not split its code into
- * chunks. They never run without it.
- */
-const agentInOneChunk = (root) => ({
-  name: 'agent-in-one-chunk',
-  setup(b) {
-    b.onResolve({ filter: /\.ts$/ }, ({ path, kind, importer, resolveDir }) => {
-      const from = relative(root, importer);
-      if (kind !== 'dynamic-import' || !ofAgent.test(from) || from.includes('/native/'))
-        return null;
-      return { path: relative(root, join(resolveDir, path)), namespace: 'part' };
-    });
-    b.onLoad({ filter: /.*/, namespace: 'part' }, ({ path }) => ({
-      contents: `import './src/agent/agent.ts'; export * from './${path}';`,
-      resolveDir: root,
-    }));
+/** The source of each script, and the statements of its loader, which `load` evaluates it in. */
+const scripts = {
+  // The agent saves a missing cache itself, once it has loaded its modules.
+  agent: {
+    source: 'src/cli/run.ts',
+    loader: (load) => `export const { run } = ${load};`,
   },
-});
+  'catalog-worker': {
+    source: 'src/store/catalog-worker.ts',
+    loader: (load) => `${load}; threadScript().saveIfMissing();`,
+  },
+  'content-worker': {
+    source: 'src/content/thread/content-worker.ts',
+    loader: (load) => `endLargeFirstHeap(); ${load}; threadScript().saveIfMissing();`,
+  },
+};
+
+/** Defines the same names as the banner of the main bundle. */
+const opening = `(function (module, bundleRequire, bundleUrl, __filename, __dirname) {
+'use strict';
+const require = bundleRequire(bundleUrl);`;
+
+export const scriptNames = Object.keys(scripts);
+
+/** The loader reads one byte for each character. esbuild leaves regular expressions unescaped. */
+function asAscii({ path, text }) {
+  const escapeOf = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return { path, contents: Buffer.from(text.replace(/[^\0-\x7f]/g, escapeOf)) };
+}
+
+async function buildScript(options, name, id, plugins) {
+  const { metafile, outputFiles } = await build({
+    ...options,
+    entryPoints: { [`${name}-script-${id}`]: scripts[name].source },
+    format: 'cjs',
+    splitting: false,
+    // A cached script can't call import(), so these calls become require().
+    supported: { 'dynamic-import': false },
+    define: { ...options.define, 'import.meta.url': 'bundleUrl' },
+    banner: { js: opening },
+    footer: { js: '})' },
+    plugins: [...plugins, ...options.plugins],
+  });
+  return { metafile, outputFiles: outputFiles.map(asAscii) };
+}
+
+function buildLoader({ entryPoints, outdir, ...options }, name, id) {
+  const url = `new URL('${name}-script-${id}.mjs', import.meta.url)`;
+  const contents = `
+    import { runThreadScript, threadScript } from './src/system/code-cache.ts';
+    import { endLargeFirstHeap } from './src/system/heap-flags.ts';
+    ${scripts[name].loader(`runThreadScript(${url}, '${name}')`)}`;
+  return build({
+    ...options,
+    stdin: { contents, resolveDir: options.absWorkingDir },
+    outfile: `${outdir}/${name}-${id}.mjs`,
+    splitting: false,
+    banner: {},
+  });
+}
 
 /** `options` and `metafile` are those of the main bundle. Returns the results of the builds. */
 export function buildAgent(options, metafile, id) {
-  const root = options.absWorkingDir;
-  const apart = (name, source, plugins = []) =>
-    build({
-      ...options,
-      entryPoints: { [`${name}-${id}`]: source },
-      // Equal chunks of two bundles must not have one name: a process may load both.
-      chunkNames: `chunk-${name}-[hash]`,
-      plugins: [...plugins, ...options.plugins],
-    });
-  return Promise.all([
-    apart('agent', 'src/cli/run.ts', [
-      restFromMain(root, metafile, isOtherCommand),
-      agentInOneChunk(root),
+  const otherCommands = restFromMain(options.absWorkingDir, metafile, isOtherCommand);
+  return Promise.all(
+    scriptNames.flatMap((name) => [
+      buildScript(options, name, id, name === 'agent' ? [otherCommands] : []),
+      buildLoader(options, name, id),
     ]),
-    ...Object.entries(threads).map(([name, source]) => apart(name, source)),
-  ]);
+  );
 }

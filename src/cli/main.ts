@@ -2,7 +2,7 @@
  * The entry point. It starts on Node 20 or newer and, if that version is not supported, re-runs the
  * command with the packaged Node 24. It must import nothing that Node 20 cannot load.
  */
-import { existsSync, realpathSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
 
@@ -17,23 +17,17 @@ const runsAgent = process.argv[2] === 'agent' || process.argv[2] === 'join';
  * - A fixed mmap threshold. Otherwise glibc stops returning large buffers to the system, and an
  *   agent that served a 1 GB file keeps 1 GB.
  * - Two malloc arenas. With one for each thread, memory that one has freed is lost to the others.
- * - The compile cache beside the bundle, which saves a quarter of the start-up work.
- *
- * It adds no flag for V8: with most of them, every thread compiles Node's own modules anew.
+ * - A bound for V8's young generation.
  */
-function startAnew(): void {
+async function startAnew(): Promise<void> {
   const { env, execPath, execArgv, argv, platform } = process;
   const isSet = env.MALLOC_MMAP_THRESHOLD_ !== undefined;
   if (isSet || platform !== 'linux' || !runsAgent || !process.execve) return;
-  const cache = fileURLToPath(new URL('cache', import.meta.url));
-  const compiled = { NODE_COMPILE_CACHE: cache, NODE_COMPILE_CACHE_PORTABLE: '1' };
-  const settings = {
-    ...(existsSync(cache) ? compiled : {}),
-    MALLOC_ARENA_MAX: '2',
-    ...env,
-    MALLOC_MMAP_THRESHOLD_: '131072',
-  };
-  process.execve(execPath, [execPath, ...execArgv, ...argv.slice(1)], settings);
+  const { agentNodeFlags } = await import('../system/heap-flags.ts');
+  // An update passes the flags of the earlier program on.
+  const added = agentNodeFlags().filter((flag) => !execArgv.includes(flag));
+  const settings = { MALLOC_ARENA_MAX: '2', ...env, MALLOC_MMAP_THRESHOLD_: '131072' };
+  process.execve(execPath, [execPath, ...added, ...execArgv, ...argv.slice(1)], settings);
 }
 
 /**
@@ -106,7 +100,7 @@ async function loadBundle(name: string): Promise<typeof import('./run.ts')> {
 async function load(): Promise<typeof import('./run.ts')> {
   if (quick.test(process.argv[2] ?? '')) return loadBundle('quick');
   const { leaveRoomForBuffers, setFirstHeapFlags } = await import('../system/heap-flags.ts');
-  setFirstHeapFlags();
+  setFirstHeapFlags(runsAgent);
   if (streaming.test(process.argv[2] ?? '')) {
     const { limitYoungGeneration } = await import('../system/young-generation.ts');
     limitYoungGeneration({ startsBusy: true });
@@ -127,7 +121,7 @@ if (refusal !== null) {
   process.exitCode = 1;
 } else if (fits) {
   endWithLauncher();
-  startAnew();
+  await startAnew();
   hideJoinToken();
   const { run } = await load();
   await run();

@@ -1,6 +1,5 @@
 /** The `agent` command. It runs an agent until a signal, a fatal error or its parent's exit. */
 
-import { flushCompileCache } from 'node:module';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import type { PortOptions } from '../../agent/api.ts';
@@ -18,12 +17,11 @@ import { withRemedy } from '../../node/datadir/remedies.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
+import { tuneHeapsAfterStart } from '../../system/agent-heaps.ts';
+import { threadScript } from '../../system/code-cache.ts';
 import { fileStamp } from '../../system/file-stamp.ts';
-import { optimizeOnlyHotCode } from '../../system/heap-flags.ts';
-import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
 import { startWatchdog } from '../../system/watchdog.ts';
 import { leaveDeletedFolder } from '../../system/working-folder.ts';
-import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
@@ -249,18 +247,14 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const inPod = options.kubernetes === true ? await import('../kubernetes/duties.ts') : null;
   const endDuties = inPod?.startDuties(agent, config, io);
-  // Until then Node keeps a copy of each cached file, 3 MB in all.
-  flushCompileCache();
+  // Before the start, since it would delay heartbeats.
+  threadScript()?.saveIfMissing();
   let endWatchdog = async (): Promise<void> => undefined;
   let isEnding = false;
   const started = agent.start().then(
     () => {
       if (ownsProcess(io) && !isEnding) endWatchdog = startWatchdog(process.env);
-      if (ownsProcess(io)) {
-        limitYoungGeneration();
-        optimizeOnlyHotCode();
-        saveMemoryWhenIdle();
-      }
+      if (ownsProcess(io)) tuneHeapsAfterStart();
       return ended;
     },
     (error: Error): End & { thrown: Error } => ({

@@ -1,6 +1,6 @@
 /** Finds the programs of a data folder, and replaces this process with one of them. */
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { ownProgram, releaseEntry, releaseNode, releasesFolder } from '../../system/release.ts';
 
 /** A Node binary and the file that it runs. */
@@ -17,13 +17,11 @@ export function releaseProgram(data: string, id: string): Program {
 /** The environment without what main.ts set for this program. The next one sets its own. */
 export function passedEnv(): NodeJS.ProcessEnv {
   const { env } = process;
-  const { MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, NODE_COMPILE_CACHE, ...others } = env;
-  const isOwnCache = NODE_COMPILE_CACHE === join(dirname(ownProgram), 'cache');
+  const { MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, ...others } = env;
   return {
     ...others,
     ...(MALLOC_ARENA_MAX !== '2' && { MALLOC_ARENA_MAX }),
     ...(MALLOC_MMAP_THRESHOLD_ !== '131072' && { MALLOC_MMAP_THRESHOLD_ }),
-    ...(!isOwnCache && { NODE_COMPILE_CACHE }),
   };
 }
 

@@ -285,4 +285,4 @@ async function run(): Promise<void> {
 }
 
 limitOldGeneration();
-await run();
+void run();

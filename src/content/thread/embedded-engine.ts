@@ -16,7 +16,7 @@ import { workerFile } from '../../base/worker-file.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { createCallServer } from '../../system/call-server.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
-import { setHeapFlag } from '../../system/heap-flags.ts';
+import { beginLargeFirstHeap, endLargeFirstHeap } from '../../system/heap-flags.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import { leaveDeletedFolder } from '../../system/working-folder.ts';
 import type {
@@ -120,18 +120,9 @@ function entriesIn(page: Uint8Array): Listing[] {
   return entries;
 }
 
-/** Heap and buffers may grow to about this many MB before the first full collection. */
-const heapMbFirst = 64;
-
-/**
- * Starts the content thread with tuned heap settings. The thread has few objects but many block
- * buffers outside the heap. By default V8 runs a full collection for every 64 MB of such buffers,
- * which takes a third of the CPU time of replication.
- */
+/** Starts the content thread. It has few objects, but many block buffers outside the heap. */
 export function spawnContentWorker(options: EmbeddedOptions): Worker {
-  // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
-  setHeapFlag('--external-memory-accounted-in-global-limit');
-  setHeapFlag(`--initial-heap-size=${heapMbFirst}`);
+  beginLargeFirstHeap();
   leaveDeletedFolder();
   const worker = new Worker(workerFile('content-worker', import.meta.url), {
     workerData: options,
@@ -140,7 +131,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
     resourceLimits: { maxYoungGenerationSizeMb: 12 },
   });
   // The catalog's reader threads start later, and each would keep as much garbage.
-  worker.once('online', () => setHeapFlag('--initial-heap-size=0'));
+  worker.once('online', endLargeFirstHeap);
   return worker;
 }
 

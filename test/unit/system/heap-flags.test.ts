@@ -2,17 +2,21 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { setFirstHeapFlags, setHeapFlag } from '../../../src/system/heap-flags.ts';
+import { agentNodeFlags, setFirstHeapFlags, setHeapFlag } from '../../../src/system/heap-flags.ts';
 
 const { flags } = vi.hoisted(() => ({ flags: [] as string[] }));
 vi.mock('node:v8', () => ({ setFlagsFromString: (flag: string) => flags.push(flag) }));
 
 test.each([
-  ['', ['--semi-space-growth-factor=1', '--later']],
-  ['off', ['--expose-gc']],
-])('with BELLWETHER_HEAP_TUNING=%s the flags are %j', (value, expected) => {
+  ['', 'a command', ['--semi-space-growth-factor=1', '--later']],
+  ['', 'an agent', ['--max-semi-space-size=16', '--max-semi-space-size=0', '--later']],
+  ['off', 'a command', ['--expose-gc']],
+  ['off', 'an agent', ['--expose-gc']],
+])('with BELLWETHER_HEAP_TUNING=%s the flags of %s are %j', (value, what, expected) => {
   vi.stubEnv('BELLWETHER_HEAP_TUNING', value);
-  setFirstHeapFlags();
+  const runsAgent = what === 'an agent';
+  if (runsAgent) flags.push(...agentNodeFlags());
+  setFirstHeapFlags(runsAgent);
   setHeapFlag('--later');
   vi.unstubAllEnvs();
   expect(flags.splice(0)).toEqual(expected);
