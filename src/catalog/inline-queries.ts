@@ -51,6 +51,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'names.heldBack',
   'names.heads',
   'names.busy',
+  'names.stranded',
   'names.withIpns',
   'names.withSurplus',
   'uploads.ended',
