@@ -3,12 +3,13 @@
  * that loses unsynced writes at any point. Nothing is durable before `sync` (contents) or `syncDir`
  * (names), and the store never assumes otherwise.
  */
-import { type BigIntStats, constants, promises as fs } from 'node:fs';
+import { type BigIntStats, constants, promises as fs, fstatSync, write } from 'node:fs';
 import { platform } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import { AgentError, errorText, isDiskFull, systemCode } from '../base/error.ts';
+import { isOnLocalDisk } from '../system/disk-space.ts';
 
 export interface DiskFile {
   /** Writes all of `bytes` at `position`. */
@@ -18,6 +19,11 @@ export interface DiskFile {
   truncate(bytes: number): Promise<void>;
   /** Whether `path` names this file, and not another one or none. */
   isAt(path: string): Promise<boolean>;
+  /**
+   * True if the file has not been removed, and false if only `isAt` can tell. It does not see a
+   * move. Only files on a local disk have it, where it can't block.
+   */
+  readonly isLinked?: () => boolean;
   close(): Promise<void>;
 }
 
@@ -92,6 +98,28 @@ async function unless<T>(code: string, otherwise: T, work: () => Promise<T>): Pr
   }
 }
 
+/** Takes fewer steps than the handle's own `write`, but does not keep the file from closing. */
+function writeAll(fd: number, bytes: Uint8Array, position: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const writeFrom = (done: number): void =>
+      write(fd, bytes, done, bytes.length - done, position + done, (error, count) => {
+        if (error !== null) reject(error);
+        else if (done + count < bytes.length) writeFrom(done + count);
+        else resolve();
+      });
+    writeFrom(0);
+  });
+}
+
+/** A file that has ever had another name may keep that one when its own is removed. */
+function linkCheckOf(handle: fs.FileHandle): () => boolean {
+  let hasOneName = true;
+  return () => {
+    hasOneName &&= fstatSync(handle.fd).nlink === 1;
+    return hasOneName;
+  };
+}
+
 function fileOf(handle: fs.FileHandle): DiskFile {
   const exact = { bigint: true } as const;
   /** Which file this is never changes while it is open. */
@@ -122,9 +150,14 @@ function fileOf(handle: fs.FileHandle): DiskFile {
  * Makes every write durable. It uses O_DSYNC where that is as strong as a sync, which takes one
  * thread-pool call instead of two.
  */
-function throughOf(handle: fs.FileHandle, bySystem: boolean): DiskFile {
+function throughOf(handle: fs.FileHandle, bySystem: boolean, isLocal: boolean): DiskFile {
   const file = fileOf(handle);
-  if (bySystem) return file;
+  if (bySystem)
+    return {
+      ...file,
+      write: (bytes, position) => writeAll(handle.fd, bytes, position),
+      ...(isLocal && { isLinked: linkCheckOf(handle) }),
+    };
   return {
     ...file,
     write: async (bytes, position) => {
@@ -166,7 +199,9 @@ export function createDisk(): Disk {
     open: async (path, how) => {
       if (how !== 'through') return fileOf(await openFile(path, O_RDWR));
       const bySystem = platform() === 'linux';
-      return throughOf(await openFile(path, bySystem ? O_RDWR | O_DSYNC : O_RDWR), bySystem);
+      const isLocal = await isOnLocalDisk(dirname(path));
+      const handle = await openFile(path, bySystem ? O_RDWR | O_DSYNC : O_RDWR);
+      return throughOf(handle, bySystem, isLocal);
     },
     create: async (path) => fileOf(await openFile(path, O_RDWR | O_CREAT | O_TRUNC, 0o600)),
     read: async (path) => {

@@ -1,11 +1,12 @@
 /**
  * The stored form of the hard state: what consensus must not forget, and the log's durable end at
- * the time of writing. This file also keeps the end mark, a hint of that end that is updated after
- * every batch. The mark is not synced with each update, so it may be stale after a power loss, but
- * it is never ahead of the log.
+ * the time of writing. This file also keeps the end mark, a hint of that end that follows the
+ * batches within 50 ms. The mark is not synced with each update, so it may be staler after a power
+ * loss, but it is never ahead of the log.
  */
 import { join } from 'node:path';
 import { z } from 'zod';
+import type { Ms } from '../base/brand.ts';
 import type { HardState } from '../consensus/api.ts';
 import { crc32c } from './crc32c.ts';
 import { type Disk, type DiskFile, readOrEmpty } from './disk.ts';
@@ -45,6 +46,8 @@ export function parseHardState(value: unknown): StoredHardState {
 
 const markName = 'end';
 const markBytes = 64;
+/** The least time between two writes of the mark. */
+const markApartMs: Ms = 50;
 const magic = Buffer.from('BWEND01\n', 'latin1');
 
 function encodeMark(end: LogEnd): Buffer {
@@ -80,7 +83,7 @@ export async function readEndMark(
 }
 
 export interface EndMark {
-  /** Records a durable end. Writes run one at a time, the newest wins, and failures are ignored. */
+  /** Records a durable end. The newest one wins, and failures are ignored. */
   set(end: LogEnd): void;
   /** Makes the last mark durable. */
   close(): Promise<void>;
@@ -99,28 +102,28 @@ export async function openEndMark(disk: Disk, dir: string, end: LogEnd): Promise
   if (!there) await disk.syncDir(dir);
   let wanted: LogEnd | null = null;
   let busy: Promise<void> = Promise.resolve();
-  let running = false;
-  const run = async () => {
-    running = true;
-    while (wanted !== null) {
-      const next: LogEnd = wanted;
-      wanted = null;
-      try {
-        await file.write(encodeMark(next), 0);
-      } catch {
-        // The mark is only a hint, and the next batch writes it anew.
-      }
-    }
-    running = false;
+  let pause: NodeJS.Timeout | null = null;
+  const writeWanted = async (): Promise<void> => {
+    const next = wanted;
+    wanted = null;
+    // The mark is only a hint, and the next batch writes it anew.
+    if (next !== null) await file.write(encodeMark(next), 0).catch(() => undefined);
   };
-  const set = (next: LogEnd) => {
-    wanted = next;
-    if (!running) busy = run();
+  /** A lone batch is marked at once, and a run of them after each pause. */
+  const writeAndPause = (): void => {
+    pause = null;
+    if (wanted === null) return;
+    busy = busy.then(writeWanted);
+    pause = setTimeout(writeAndPause, markApartMs).unref();
   };
   return {
-    set,
+    set: (next) => {
+      wanted = next;
+      if (pause === null) writeAndPause();
+    },
     close: async () => {
-      await busy;
+      if (pause !== null) clearTimeout(pause);
+      await busy.then(writeWanted);
       await file.sync();
       await file.close();
     },

@@ -241,15 +241,17 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
 
   /**
    * Runs `work` and checks that the active segment still exists, since writes to an unlinked file
-   * succeed. The check runs concurrently and adds no latency. A removal during the work counts as
-   * one after it.
+   * succeed. On a local disk the file's link count tells that without a call to the thread pool,
+   * and the replica's check of every second finds a moved folder. Elsewhere the path is looked up
+   * beside the work, which adds no latency. A removal during that work counts as one after it.
    */
   const whileThere = async (work: Promise<void>) => {
-    const check = lost();
+    const beside = file.isLinked === undefined ? lost() : null;
     // Whichever fails, nothing else may start before both have finished.
-    await Promise.allSettled([work, check]);
+    if (beside !== null) await Promise.allSettled([work, beside]);
     await work;
-    const path = await check;
+    if (beside === null && file.isLinked?.()) return;
+    const path = await (beside ?? lost());
     if (path === null) return;
     throw new AgentError('damaged', `${path} was removed or replaced while the agent runs`);
   };

@@ -48,3 +48,13 @@ export function lacksInodes(path: string): boolean {
 /** The magic number of the folder's file system. */
 export const fileSystemTypeOf = async (folder: string): Promise<number> =>
   (await statfs(folder)).type;
+
+/** ext4, XFS, Btrfs, ZFS, F2FS, overlayfs and tmpfs. */
+const localTypes = [0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x794c7630, 0x1021994];
+
+/** Whether the kernel knows the folder's open files without asking a server, which may hang. */
+export const isOnLocalDisk = (folder: string): Promise<boolean> =>
+  fileSystemTypeOf(folder).then(
+    (type) => localTypes.includes(type),
+    () => false,
+  );

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
-import { cp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { cp, link, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createDisk, type Disk, type DiskFile } from '../../../src/store/disk.ts';
+import { readEndMark } from '../../../src/store/hard-state.ts';
 import { headerName, parseHeader } from '../../../src/store/log-store.ts';
 import { openRedundantFile } from '../../../src/store/redundant-file.ts';
 import type { Entry } from '../../../src/wire/entry.ts';
@@ -203,9 +205,9 @@ test('a segment that was full and compacted away during the look is not a loss',
   }));
 
 /** A disk that notes what is asked of its files, as it begins and as it ends. */
-function noting(seen: string[]): Disk {
+function noting(seen: string[], isLocal: boolean): Disk {
   const disk = createDisk();
-  const noted = (path: string, file: DiskFile): DiskFile => {
+  const noted = (path: string, { isLinked, ...file }: DiskFile): DiskFile => {
     const note = async <T>(what: string, work: Promise<T>): Promise<T> => {
       seen.push(`${what} ${basename(path)}`);
       const answer = await work;
@@ -214,6 +216,7 @@ function noting(seen: string[]): Disk {
     };
     return {
       ...file,
+      ...(isLocal && isLinked && { isLinked }),
       write: (bytes, position) => note('write', file.write(bytes, position)),
       isAt: (at) => note('look at', file.isAt(at)),
     };
@@ -225,10 +228,41 @@ function noting(seen: string[]): Disk {
   };
 }
 
-test('a write is looked after beside it, not in a second call after it', () =>
+test('on a local disk, a run of batches takes one call each and few writes of the end mark', () =>
   withFolder(async (dir) => {
     const seen: string[] = [];
-    const store = await openAt(dir, { disk: noting(seen) });
+    const store = await openAt(dir, { disk: noting(seen, true) });
+    const calls = () => seen.splice(0).filter((what) => !what.startsWith('done'));
+    const markedSeq = async () => (await readEndMark(createDisk(), join(dir, 'log'))).end.seq;
+    calls();
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const all = entries(1, 5);
+    for (const entry of all.slice(0, 4)) await store.persist([job({ append: [entry] })]);
+    expect(calls().sort()).toEqual(['write end', ...Array(4).fill('write segment-0000000001.log')]);
+    vi.advanceTimersByTime(50);
+    while (!seen.includes('done: write end')) await setImmediate();
+    expect(await markedSeq()).toBe(4);
+    await store.persist([job({ append: all.slice(4) })]);
+    await store.close();
+    expect(await markedSeq()).toBe(5);
+  }));
+
+test('a write to a removed segment is refused, even if the file has another name', () =>
+  withFolder(async (dir) => {
+    const store = await openAt(dir);
+    const all = entries(1, 2);
+    await link(join(dir, 'log/segment-0000000001.log'), join(dir, 'copy'));
+    await store.persist([job({ append: all.slice(0, 1) })]);
+    await rm(join(dir, 'log'), { recursive: true });
+    await expect(store.persist([job({ append: all.slice(1) })])).rejects.toThrow('removed');
+    await store.close();
+  }));
+
+test('on a network mount, the path is looked up beside each write', () =>
+  withFolder(async (dir) => {
+    const seen: string[] = [];
+    const store = await openAt(dir, { disk: noting(seen, false) });
     const segment = 'segment-0000000001.log';
     for (const entry of entries(1, 3)) {
       seen.length = 0;
