@@ -1,6 +1,6 @@
 /**
- * The replicated state machine. Each call of `apply` is one transaction that also writes the
- * applied index, so a crash leaves the catalog at an entry boundary and the log replays the rest.
+ * The replicated state machine. Each transaction also writes the applied index, so a crash leaves
+ * the catalog at an entry boundary and the log replays the rest.
  *
  * A committed entry that is undecodable or invalid gets a refusal and changes nothing; it must not
  * crash every replica. If `apply` throws, the disk failed or an invariant broke, and the state is
@@ -44,6 +44,13 @@ import { createTables, recomputeDigest, type Tables } from './tables.ts';
 export interface CheckedCatalog extends Catalog {
   /** Recomputes the digest from every row; for tests and integrity checks. */
   recomputedDigest(): string;
+  /**
+   * Like `apply`, but leaves the transaction open for later calls. Read nothing until `commit`.
+   * If either throws, all entries since the last commit are rolled back.
+   */
+  applyUncommitted(entries: readonly Entry[]): AppliedResult[];
+  /** Does nothing if no transaction is open. */
+  commit(): void;
 }
 
 const nothing = new Uint8Array(0);
@@ -77,19 +84,27 @@ export function openCatalog(
 
   const begin = db.prepare('BEGIN IMMEDIATE');
   const commit = db.prepare('COMMIT');
-  const inTransaction = <T>(work: () => T): T => {
-    begin.run();
+  /** The last entry of the open transaction; null if none is open. */
+  let uncommitted: LogIndex | null = null;
+  const orRolledBack = <T>(work: () => T): T => {
     try {
-      const result = work();
-      commit.run();
-      return result;
+      return work();
     } catch (thrown) {
+      uncommitted = null;
       memoryAt = null;
       tables.placements.returnTo(0);
       tables.forget();
       if (db.isTransaction) db.exec('ROLLBACK');
       throw thrown;
     }
+  };
+  const inTransaction = <T>(work: () => T): T => {
+    begin.run();
+    return orRolledBack(() => {
+      const result = work();
+      commit.run();
+      return result;
+    });
   };
 
   const save = (applied: LogIndex): void => {
@@ -99,7 +114,34 @@ export function openCatalog(
     memoryAt = applied;
   };
 
+  const applyUncommitted = (entries: readonly Entry[]): AppliedResult[] => {
+    if (entries.length === 0) return [];
+    if (uncommitted === null) begin.run();
+    return orRolledBack(() => {
+      let applied = uncommitted ?? load();
+      const results: AppliedResult[] = [];
+      for (const entry of entries) {
+        assert(entry.index === applied + 1, `entry ${entry.index} follows ${applied}`);
+        results.push({ index: entry.index, result: applyEntry.apply(entry) });
+        applied = entry.index;
+      }
+      uncommitted = applied;
+      return results;
+    });
+  };
+
+  const commitApplied = (): void =>
+    orRolledBack(() => {
+      if (uncommitted === null) return;
+      applyEntry.flush();
+      save(uncommitted);
+      commit.run();
+      uncommitted = null;
+    });
+
   return {
+    applyUncommitted,
+    commit: commitApplied,
     appliedIndex: () => meta.applied(),
     changedIndex: () => applyEntry.changedIndex(),
     controlIndex: () => applyEntry.controlIndex(),
@@ -108,19 +150,9 @@ export function openCatalog(
     digest: () => meta.digest(),
     recomputedDigest: () => recomputeDigest(tables),
     apply: (entries) => {
-      if (entries.length === 0) return [];
-      return inTransaction(() => {
-        let applied = load();
-        const results: AppliedResult[] = [];
-        for (const entry of entries) {
-          assert(entry.index === applied + 1, `entry ${entry.index} follows ${applied}`);
-          results.push({ index: entry.index, result: applyEntry.apply(entry) });
-          applied = entry.index;
-        }
-        applyEntry.flush();
-        save(applied);
-        return results;
-      });
+      const results = applyUncommitted(entries);
+      commitApplied();
+      return results;
     },
     revive: (how) =>
       inTransaction(() => {

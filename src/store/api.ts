@@ -82,12 +82,17 @@ export interface CatalogStore {
   nonEditIndex(): LogIndex;
   /** No applied entry after this one has changed an API token. */
   tokensIndex(): LogIndex;
-  /** One at a time; the writer thread commits them with the applied index in one transaction. */
+  /** One call at a time. The writer commits within 100 ms, and before any read. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */
   readonly query: IndexedQuery;
-  /** The database file, which others may open to read. An installation replaces it. */
-  path(): string;
+  /**
+   * The database file, once it holds all applied entries. Others may open it to read. An
+   * installation replaces it.
+   */
+  readablePath(): Promise<string>;
+  /** Reports that applied entries could not be committed. All later calls fail, also reads. */
+  onFailed(listener: (error: unknown) => void): void;
   /** Names the searchable rows that each apply has changed; null after an installation. */
   onRowsChanged(listener: (rows: readonly RowName[] | null) => void): void;
   /** See `Catalog.revive`. Returns the number of pins whose expiry was postponed. */

@@ -24,8 +24,10 @@ export interface WorkerInput {
 export interface CatalogFunctions {
   /** Closes the open database, if any, and opens this one. Returns its applied index. */
   open(path: string): LogIndex;
-  /** Applies a block of the entries that follow `previousIndex`. */
-  apply(block: Uint8Array, previousIndex: LogIndex): Applied;
+  /** Applies a block of the entries that follow `previousIndex`. See catalog-commits.ts. */
+  apply(block: Uint8Array, previousIndex: LogIndex, mayStayOpen: boolean): Applied;
+  /** Commits the open transaction, as every call that reads the open database does first. */
+  commit(): void;
   revive(how: RestoreFixup): number;
   digest(): string;
   checkpoint(): LogIndex;
@@ -45,6 +47,8 @@ export interface Applied {
   readonly controlIndex: LogIndex;
   readonly nonEditIndex: LogIndex;
   readonly changedRows: readonly RowName[];
+  /** Whether the transaction is still open. */
+  readonly isOpen: boolean;
 }
 
 /** Gives SQLite's errors for a full disk, damage and failed I/O their own codes. */

@@ -18,6 +18,7 @@ import { inlineIfSmall, inlineQueries, isLookup } from '../catalog/inline-querie
 import { transferOf } from '../system/call-protocol.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
+import { createCatalogCommits } from './catalog-commits.ts';
 import { packRun, unpackResults } from './catalog-protocol.ts';
 import { createCatalogReaders } from './catalog-readers.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
@@ -224,6 +225,15 @@ async function openNamed(
   const exclusive = createBoundedMutex();
   const inline = createWriterQueries(writer, readers.any);
   let onRowsChanged: Parameters<CatalogStore['onRowsChanged']>[0] = () => undefined;
+  let onFailed: Parameters<CatalogStore['onFailed']>[0] = () => undefined;
+  const commits = createCatalogCommits(
+    () => writer.call('commit'),
+    (error) => onFailed(error),
+  );
+  const onReader: typeof readers.run = async (work, how) => {
+    await commits.committed();
+    return readers.run(work, how);
+  };
 
   const apply: CatalogStore['apply'] = (entries) =>
     exclusive(async () => {
@@ -233,7 +243,9 @@ async function openNamed(
       assert(last <= durable, `entry ${last} is applied while the log is durable to ${durable}`);
       const { block, previousIndex } = packRun(entries);
       const transfer = transferOf(block);
-      const answer = await writer.callWith({ transfer }, 'apply', block, previousIndex);
+      const stays = commits.mayStayOpen();
+      const answer = await writer.callWith({ transfer }, 'apply', block, previousIndex, stays);
+      commits.onApplied(answer.isOpen);
       applied = last;
       unmeasuredBytes += entries.reduce((sum, { data }) => sum + data.length, 0);
       // An entry takes a few times its own size in the database.
@@ -274,7 +286,10 @@ async function openNamed(
     controlIndex: () => control,
     nonEditIndex: () => nonEdit,
     tokensIndex: () => tokens,
-    path,
+    readablePath: () => commits.committed().then(path),
+    onFailed: (listener) => {
+      onFailed = listener;
+    },
     onRowsChanged: (listener) => {
       onRowsChanged = listener;
     },
@@ -285,7 +300,7 @@ async function openNamed(
       const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
       const answer =
         (isInline ? await inline.ask(request) : null) ??
-        (await readers.run((reader) => reader.call('query', request), how));
+        (await onReader((reader) => reader.call('query', request), how));
       return answer as IndexedResult<typeof name>;
     },
     revive: (how) => exclusive(() => writer.call('revive', how)),
@@ -297,14 +312,17 @@ async function openNamed(
         await measure();
         return index;
       }),
-    verify: () => readers.run((reader) => reader.call('verify')),
+    verify: () => onReader((reader) => reader.call('verify')),
     snapshot: ({ alone } = { alone: false }) =>
-      readers.run((reader) => reader.call('snapshot', dir, alone)),
+      onReader((reader) => reader.call('snapshot', dir, alone)),
     install,
     close: async () => {
       try {
         await readers.close();
-        await exclusive(() => closeWriter(writer));
+        await exclusive(() => {
+          commits.stop();
+          return closeWriter(writer);
+        });
       } finally {
         await current.close();
       }

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { workerData } from 'node:worker_threads';
 import { present } from '../base/assert.ts';
+import type { LogIndex } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
 import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
@@ -20,6 +21,7 @@ import { isSqliteMisfit, openDatabase, sqliteCode } from '../system/sqlite.ts';
 import { unpackEntries } from '../wire/entry-block.ts';
 import type { IndexedResult } from './api.ts';
 import {
+  type Applied,
   type CatalogFunctions,
   catalogErrorOf,
   packResults,
@@ -34,7 +36,7 @@ interface Connection {
   readonly catalog: CheckedCatalog;
   /** Null for a reader, which has nothing to sync. */
   readonly files: SyncedFiles | null;
-  readonly onApplied?: ReturnType<typeof createCheckpointPace>;
+  readonly onCommitted?: ReturnType<typeof createCheckpointPace>;
 }
 
 const busyTimeoutMs = 5000;
@@ -51,7 +53,7 @@ function openWriter(path: string): Connection {
   // Keep the undo journal of a batch in memory: a full /tmp must not fail the store.
   db.exec('PRAGMA temp_store = MEMORY');
   const catalog = openCatalog(db);
-  return { db, catalog, files: openSyncedFiles(path), onApplied: createCheckpointPace(db, path) };
+  return { db, catalog, files: openSyncedFiles(path), onCommitted: createCheckpointPace(db, path) };
 }
 
 function close({ db, files }: Connection): void {
@@ -154,7 +156,47 @@ function orDamaged<T>(work: () => T): T {
 const { role } = workerData as WorkerInput;
 let openPath = '';
 let connection: Connection | null = null;
-const opened = (): Connection => present(connection, 'an open catalog');
+/** The error that rolled back entries whose results had left. All later calls fail with it. */
+let loss: { readonly thrown: unknown } | null = null;
+
+/** Runs `work` in the open transaction, or in a new one. */
+function writing<T>(work: (open: Connection) => T): T {
+  if (loss !== null) throw loss.thrown;
+  const open = present(connection, 'an open catalog');
+  const hasAnswered = open.db.isTransaction;
+  const begunMs = performance.now();
+  try {
+    const result = work(open);
+    if (!open.db.isTransaction) open.onCommitted?.(performance.now() - begunMs);
+    return result;
+  } catch (thrown) {
+    if (hasAnswered) loss = { thrown };
+    throw thrown;
+  }
+}
+
+/** The connection, with all applied entries committed. */
+function opened(): Connection {
+  const open = present(connection, 'an open catalog');
+  if (loss !== null || open.db.isTransaction) writing(({ catalog }) => catalog.commit());
+  return open;
+}
+
+function apply(block: Uint8Array, previousIndex: LogIndex, mayStayOpen: boolean): Applied {
+  return writing(({ db, catalog }) => {
+    const results = catalog.applyUncommitted(unpackEntries(block, previousIndex));
+    // Changes of members and keys are rare, and a restart reads them before it has a leader.
+    if (!mayStayOpen || catalog.controlIndex() > previousIndex) catalog.commit();
+    return {
+      results: packResults(results),
+      changedIndex: catalog.changedIndex(),
+      controlIndex: catalog.controlIndex(),
+      nonEditIndex: catalog.nonEditIndex(),
+      changedRows: catalog.changedRows(),
+      isOpen: db.isTransaction,
+    };
+  });
+}
 
 function query<Name extends QueryName>({ name, args }: QueryRequest<Name>): IndexedResult<Name> {
   const { db, catalog } = opened();
@@ -168,25 +210,14 @@ function query<Name extends QueryName>({ name, args }: QueryRequest<Name>): Inde
 
 const functions: CatalogFunctions = {
   open: (path) => {
-    if (connection !== null) close(connection);
+    if (connection !== null) close(opened());
     connection = null;
     openPath = path;
     connection = orDamaged(() => (role === 'writer' ? openWriter(path) : openReader(path)));
     return orDamaged(connection.catalog.appliedIndex);
   },
-  apply: (block, previousIndex) => {
-    const { catalog, onApplied } = opened();
-    const begunMs = performance.now();
-    const results = catalog.apply(unpackEntries(block, previousIndex));
-    onApplied?.(performance.now() - begunMs);
-    return {
-      results: packResults(results),
-      changedIndex: catalog.changedIndex(),
-      controlIndex: catalog.controlIndex(),
-      nonEditIndex: catalog.nonEditIndex(),
-      changedRows: catalog.changedRows(),
-    };
-  },
+  apply,
+  commit: () => void opened(),
   revive: (how) => opened().catalog.revive(how),
   digest: () => opened().catalog.digest(),
   checkpoint: () => checkpoint(opened()),
@@ -202,8 +233,8 @@ const functions: CatalogFunctions = {
     });
   },
   close: () => {
-    if (role === 'writer') checkpoint(opened());
-    close(opened());
+    if (role === 'writer' && loss === null) checkpoint(opened());
+    close(present(connection, 'an open catalog'));
   },
 };
 

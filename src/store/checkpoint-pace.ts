@@ -19,7 +19,7 @@ function nextLogPages(pages: number, tookMs: Ms): number {
   return tookMs < slowMs ? pages : Math.max(pagesMin, pages / 2);
 }
 
-/** Returns the function to call after each apply, with its duration. */
+/** Returns the function to call after each commit, with the duration of its call. */
 export function createCheckpointPace(db: DatabaseSync, path: string): (tookMs: Ms) => void {
   // Only a checkpoint writes to the file itself.
   const writtenAt = (): Ms | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;

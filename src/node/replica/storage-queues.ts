@@ -124,6 +124,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     gathering = null;
     onFailed(failed, error);
   };
+  catalog.onFailed((error) => fail('the catalog could not be written', error));
 
   /** The jobs of the next fsync: up to, and never beyond, one that installs a snapshot. */
   function nextJobs(): PersistJob[] {

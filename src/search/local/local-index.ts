@@ -35,7 +35,7 @@ export interface LocalIndex extends Engine<LocalQueries> {
 
 export interface LocalIndexDeps {
   readonly location: IndexLocation;
-  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'path'>;
+  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'readablePath'>;
   readonly readPack: ReadPack;
   readonly isKept: () => boolean;
   readonly onFailure: (error: unknown) => void;
@@ -81,18 +81,13 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   async function sendChanges(): Promise<void> {
     const toIndex = catalog.appliedIndex();
     const atMs = performance.now();
-    const changes = {
-      catalogPath: catalog.path(),
-      fromIndex,
-      toIndex,
-      rows: changed && [...changed],
-    };
+    const changes = { fromIndex, toIndex, rows: changed && [...changed] };
     fromIndex = toIndex;
     changed = new Set();
     hasChanges = false;
     if (!child.isRunning()) reached = null;
     try {
-      await child.call('catchUp', changes);
+      await child.call('catchUp', { ...changes, catalogPath: await catalog.readablePath() });
       await packs.feed();
       reached = { index: toIndex, atMs };
     } catch (thrown) {

@@ -40,7 +40,7 @@ export interface RemoteIndex extends FileEngine {
 
 export interface RemoteIndexDeps {
   readonly settings: IndexSettings;
-  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'changedIndex' | 'path'>;
+  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'changedIndex' | 'readablePath'>;
   /** null unless this node leads and may act. */
   readonly actingTerm: () => Term | null;
   readonly readPack: ReadPack;
@@ -162,17 +162,19 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
       await readProgress(signal);
     if ((progress ?? 0) < catalog.appliedIndex()) {
       const changes = backlog.changes(catalog.appliedIndex());
-      await withPacks(child.callWith({ signal }, 'sync', catalog.path(), changes));
+      const path = await catalog.readablePath();
+      await withPacks(child.callWith({ signal }, 'sync', path, changes));
       await readProgress(signal);
     }
     const version = catalog.appliedIndex();
     if (unread.size > 0 && performance.now() >= retryDueMs) {
       const cids = [...unread.keys()].slice(0, retriedMax);
-      await withPacks(child.callWith({ signal }, 'compare', catalog.path(), cids, version), cids);
+      const path = await catalog.readablePath();
+      await withPacks(child.callWith({ signal }, 'compare', path, cids, version), cids);
     }
     if (performance.now() < auditing.dueMs) return;
     auditing.after = await withPacks(
-      child.callWith({ signal }, 'audit', catalog.path(), auditing.after, version),
+      child.callWith({ signal }, 'audit', await catalog.readablePath(), auditing.after, version),
     );
     if (auditing.after === null) auditing.dueMs = performance.now() + auditEveryMs;
     else following.trigger();
@@ -216,10 +218,11 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
       if (reached === null)
         throw client.failure(`the leader has not created the index ${indexNameOf(settings)} yet`);
       const ageMs = currentMs === null ? null : Math.max(1, performance.now() - currentMs);
+      const path = await catalog.readablePath();
       const value = await query({
-        files: (...asked) => child.callWith({ signal }, 'files', catalog.path(), ...asked),
-        text: (asked) => child.callWith({ signal }, 'text', catalog.path(), asked),
-        vectors: (asked) => child.callWith({ signal }, 'vectors', catalog.path(), asked),
+        files: (...asked) => child.callWith({ signal }, 'files', path, ...asked),
+        text: (asked) => child.callWith({ signal }, 'text', path, asked),
+        vectors: (asked) => child.callWith({ signal }, 'vectors', path, asked),
       });
       return reached >= wanted
         ? { value, appliedIndex, behindMs: 0, missing: missing() }
@@ -234,8 +237,8 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
     refused: () => [...refused.values()],
     pending: (indexed) => (!deps.searches() ? 0 : progress === 0 ? indexed : backlog.size()),
     collections: () =>
-      withDeadline(progressMsMax, 'OpenSearch', (signal) =>
-        child.callWith({ signal }, 'collections', catalog.path()),
+      withDeadline(progressMsMax, 'OpenSearch', async (signal) =>
+        child.callWith({ signal }, 'collections', await catalog.readablePath()),
       ),
     stop: async () => {
       stopping.abort();

@@ -1,8 +1,9 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
+import type { CatalogStore } from '../../../src/store/api.ts';
 import { openCatalogStore } from '../../../src/store/catalog-store.ts';
 import { unsyncedMark } from '../../../src/store/synced-files.ts';
 import { apiTokenRows } from '../../../src/wire/api-token.ts';
@@ -199,7 +200,7 @@ test('a damaged row is found by who has it, not by who is sent the snapshot', ()
   withFolder(async (dir) => {
     const store = await openCatalogStore({ dir, log: fakeLog(0, 50) });
     await store.apply(puts(50));
-    const other = new DatabaseSync(join(dir, 'catalog-1.sqlite'));
+    const other = new DatabaseSync(await store.readablePath());
     other.exec("UPDATE index_rows SET value = x'a1616e00' WHERE key = 'key-9'");
     other.close();
     await expect(store.snapshot()).rejects.toMatchObject({ code: 'damaged' });
@@ -268,4 +269,76 @@ describe('snapshots', () => {
       expect(await list(dir)).toEqual(['catalog-1.sqlite']);
       await store.close();
     }));
+});
+
+describe('the open transaction', () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+  afterEach(() => void vi.useRealTimers());
+
+  /** What a restart would find. */
+  function committedIn(dir: string): number {
+    using db = new DatabaseSync(join(dir, 'catalog-1.sqlite'), { readOnly: true });
+    return Number(db.prepare("SELECT value FROM meta WHERE key = 'applied'").get()?.value ?? 0);
+  }
+
+  /** Makes SQLite refuse the inserts into `table` that meet `condition`. */
+  function refuse(dir: string, table: string, condition: string): void {
+    using db = new DatabaseSync(join(dir, 'catalog-1.sqlite'));
+    db.exec(`CREATE TRIGGER refusing BEFORE INSERT ON ${table} WHEN ${condition}
+      BEGIN SELECT RAISE(ABORT, 'a planted failure'); END`);
+  }
+
+  async function withUncommitted(dir: string, prepare = (): void => undefined) {
+    const store = await openCatalogStore({ dir, log: fakeLog(0, 100) });
+    prepare();
+    for (const entry of puts(5)) await store.apply([entry]);
+    expect([store.appliedIndex(), committedIn(dir)]).toEqual([5, 0]);
+    return store;
+  }
+
+  const reads: Record<string, (store: CatalogStore) => Promise<unknown>> = {
+    'a query on the writer': (store) => store.query('stats', {}),
+    'a query on a reader': (store) => store.query('pins.list', {}),
+    'a read by another process': (store) => store.readablePath(),
+    'a checkpoint': (store) => store.checkpoint(),
+    'a snapshot': (store) => store.snapshot(),
+    'a digest': (store) => store.digest(),
+    'a verification': (store) => store.verify(),
+  };
+
+  test.each(Object.entries(reads))('is committed before %s', (_, read) =>
+    withFolder(async (dir) => {
+      const store = await withUncommitted(dir);
+      await read(store);
+      expect(committedIn(dir)).toBe(5);
+      await store.close();
+    }),
+  );
+
+  test('is committed after 100 ms, and at the close', () =>
+    withFolder(async (dir) => {
+      const store = await withUncommitted(dir);
+      vi.advanceTimersByTime(100);
+      await store.apply(puts(6).slice(5));
+      expect(committedIn(dir)).toBe(5);
+      await store.close();
+      expect(committedIn(dir)).toBe(6);
+    }));
+
+  test.each([
+    ['its commit', 'meta', "NEW.key = 'applied'", 5],
+    ['a later apply', 'index_rows', "NEW.key = 'key-6'", 6],
+  ])('fails the store and every read if %s fails', (_, table, condition, count) =>
+    withFolder(async (dir) => {
+      const store = await withUncommitted(dir, () => refuse(dir, table, condition));
+      const failure = new Promise((resolve) => store.onFailed(resolve));
+      if (count > 5) await expect(store.apply(puts(count).slice(5))).rejects.toThrow('planted');
+      vi.advanceTimersByTime(100);
+      expect(await failure).toMatchObject({ message: expect.stringContaining('planted') });
+      for (const read of Object.values(reads)) await expect(read(store)).rejects.toThrow('planted');
+      await expect(store.apply(puts(6).slice(5))).rejects.toThrow('planted');
+      await store.close();
+      expect(committedIn(dir)).toBe(0);
+    }),
+  );
 });

@@ -43,8 +43,10 @@ function setUp() {
     lost: async () => lost,
   } as unknown as LogStore;
   let changed = 0;
+  const onFailed = vi.fn<CatalogStore['onFailed']>();
   const catalog = {
     changedIndex: () => changed,
+    onFailed,
     apply: async (entries: readonly Entry[]) => {
       await work(`apply ${entries.map(({ index }) => index).join(',')}`);
       changed = entries.findLast(({ kind }) => kind === 'config')?.index ?? changed;
@@ -80,7 +82,8 @@ function setUp() {
   const lose = (path: string) => {
     lost = path;
   };
-  return { queues, happened, needed, finish, lose };
+  const failCommit = (error: Error) => onFailed.mock.lastCall?.[0](error);
+  return { queues, happened, needed, finish, lose, failCommit };
 }
 
 describe('storage queues', () => {
@@ -291,6 +294,13 @@ describe('storage queues', () => {
     expect(happened).toEqual(['persist 1', 'failed the log could not be written: disk']);
     expect(queues.failure()).toContain('disk');
     await queues.idle();
+  });
+
+  test('a failed commit of the catalog fails the store, although no apply is running', () => {
+    const { queues, happened, failCommit } = setUp();
+    failCommit(new Error('disk'));
+    queues.persist(job(1, 1));
+    expect(happened).toEqual(['failed the catalog could not be written: disk']);
   });
 
   test('a failed sync of the catalog is not tried again; a full disk is', async () => {

@@ -22,7 +22,7 @@ test('an index that cannot be written answers with what it has, and says why', a
   const { dir, catalogPath, catalog, apply, packs } = createCatalogFile();
   const index = createLocalIndex({
     location: { dir: join(dir, 'search'), epoch: 'e', hasFiles: true },
-    catalog: { appliedIndex: catalog.appliedIndex, path: () => catalogPath },
+    catalog: { appliedIndex: catalog.appliedIndex, readablePath: async () => catalogPath },
     readPack: packs.read,
     isKept: () => false,
     onFailure: () => undefined,
