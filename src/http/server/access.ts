@@ -162,10 +162,16 @@ export function createAccess(rules: AccessRules): Access {
     return timingSafeEqual(hasLength ? given : wanted, wanted) && hasLength;
   }
 
+  /** The last Host header that is right on every connection. Most requests repeat it. */
+  let knownHost: string | null = null;
+
   function isOurs(host: string | undefined, localAddress: string | undefined): boolean {
     const name = hostNameOf(host);
     if (name === null) return false;
-    if (name === 'localhost' || names.has(name) || isLoopback(name)) return true;
+    if (names.has(name) || isLoopback(name)) {
+      knownHost = host ?? null;
+      return true;
+    }
     const leaf = certificate?.current().leaf;
     if (isIP(name) === 0 ? leaf?.checkHost(name) : leaf?.checkIP(name)) return true;
     // An address cannot be rebound, so the connection's local address is accepted too. A server on
@@ -175,6 +181,7 @@ export function createAccess(rules: AccessRules): Access {
 
   function checkHost(request: FastifyRequest): void {
     const { host } = request.headers;
+    if (host === knownHost) return;
     // HTTP/1.0 needs none: load balancers probe like that, and no browser does.
     if (host === undefined && request.raw.httpVersion === '1.0') return;
     if (isOurs(host, request.socket.localAddress)) return;

@@ -119,12 +119,14 @@ export function auditRequest(
   reply: FastifyReply,
 ): void {
   auditChange(log, token, { request, reply }, () => {
-    if (request.routeOptions.url === '/v1/adoption/removals')
-      return { path: request.url, subjects: removalsIn(request.body, answers.get(request)) };
     // A PUT names its subject in the path, and its body may be the user's own data.
-    const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
+    if (request.method !== 'POST') return { path: request.url, subjects: [] };
+    const route = request.routeOptions.url;
+    if (route === '/v1/adoption/removals')
+      return { path: request.url, subjects: removalsIn(request.body, answers.get(request)) };
+    const named = [request.body, answers.get(request)];
     const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];
-    const isEdit = request.method === 'POST' && request.routeOptions.url?.endsWith('/files');
+    const isEdit = route?.endsWith('/files');
     return {
       path: request.url,
       subjects: isEdit ? [...subjects, ...editsIn(request.body)] : subjects,

@@ -53,6 +53,17 @@ export function limitBody(request: FastifyRequest, reply: FastifyReply, streams:
   const { raw } = request;
   const { 'content-length': length, 'transfer-encoding': encoding } = raw.headers;
   if (length === undefined && encoding === undefined) return;
+  if (streams) {
+    timeBody(request, reply, true);
+    return;
+  }
+  // Most bodies come in one packet with their headers, and need no timer.
+  process.nextTick(() => {
+    if (raw.readableLength !== Number(length)) timeBody(request, reply, false);
+  });
+}
+
+function timeBody({ raw }: FastifyRequest, reply: FastifyReply, streams: boolean): void {
   const timer = setTimeout(() => {
     // A response in progress, such as an event stream, is left alone.
     if (raw.complete || (!reply.sent && (streams || reply.raw.headersSent))) return;

@@ -3,6 +3,7 @@
  * so the number of series is fixed.
  */
 import { Counter, Histogram, Registry } from '@prometheus-io/client';
+import { type Gathered, gathered } from '../../system/gathered.ts';
 
 export interface HttpMetrics {
   /** Returns the function that records each request of one route. */
@@ -26,15 +27,21 @@ export function createHttpMetrics(): HttpMetrics {
     buckets: [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
     registers: [registry],
   });
+  const all: Gathered[] = [];
   return {
     observer(route) {
       durations.zero({ route });
-      const duration = durations.labels(route);
+      const statuses = gathered((status) => requests.inc({ route, status }));
+      const times = gathered((seconds) => durations.observe({ route }, seconds));
+      all.push(statuses, times);
       return (status, seconds) => {
-        requests.inc({ route, status });
-        duration.observe(seconds);
+        statuses.add(status);
+        times.add(seconds);
       };
     },
-    render: () => registry.metrics(),
+    render: () => {
+      for (const samples of all) samples.flush();
+      return registry.metrics();
+    },
   };
 }

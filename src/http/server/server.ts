@@ -5,17 +5,12 @@
  */
 
 import { Readable } from 'node:stream';
-import type {
-  FastifyInstance,
-  FastifyReply,
-  FastifyRequest,
-  preValidationHookHandler,
-  RouteOptions,
-} from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
+import type { Caller } from '../../node/access/api.ts';
 import type { ReadToken } from '../../node/config/schema.ts';
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
@@ -223,10 +218,6 @@ export function createHttpServer(
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;
   });
-  const checkNode: preValidationHookHandler = (request, _reply, done) => {
-    refuseOtherNode(agent, request);
-    done();
-  };
   for (const each of routes) {
     const write = each.access !== 'read';
     const name = `${each.method} ${each.url}`;
@@ -234,8 +225,15 @@ export function createHttpServer(
     const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
     const isOnlyLocal = dialect === undefined && lacksNode(each);
     async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
-      if (each.open) return access.checkHost(request);
-      const caller = await access.check(request, write, scope, each.forOneName);
+      if (each.open) access.checkHost(request);
+      else admitCaller(request, reply, await access.check(request, write, scope, each.forOneName));
+      if (isOnlyLocal) refuseOtherNode(agent, request);
+    }
+    function admitCaller(
+      request: FastifyRequest,
+      reply: FastifyReply,
+      caller: Caller | null,
+    ): void {
       access.endWithToken(request, reply);
       // Over plain HTTP beyond loopback, a browser does not say which site a request is for.
       if (!write && !isEmbeddable(request))
@@ -266,12 +264,11 @@ export function createHttpServer(
         });
       },
       preParsing: each.streams || each.body ? [checkDigests] : [],
-      preSerialization: write ? [keepAnswer] : [],
+      preSerialization: write && each.method === 'POST' ? [keepAnswer] : [],
       onResponse: (_request, reply, done) => {
         observe(reply.statusCode, reply.elapsedTime / 1000);
         done();
       },
-      preValidation: isOnlyLocal ? [checkNode] : [],
       preHandler: each.writesIf === undefined ? [] : [admitChange],
       handler: handle,
     };

@@ -1,9 +1,10 @@
 /**
  * The agent's metrics in one Prometheus registry. Names start with `bellwether_`. No label is a
  * peer id, and the values of a label are capped, so the number of series is bounded. Gauges read
- * their source at each scrape. Only counters and histograms are updated as work happens.
+ * their source at each scrape. Counters and histograms gather their samples until then.
  */
 import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client';
+import { type Gathered, gathered } from '../../system/gathered.ts';
 import { createLoopLag } from './loop-lag.ts';
 
 export type Stage = 'queue' | 'fsync' | 'commit' | 'apply' | 'answer';
@@ -104,18 +105,27 @@ export function createMetrics(): AgentMetrics {
     labelNames: ['stage'],
     buckets: stageBuckets,
     registers: [registry],
+    collect: () => {
+      for (const samples of byStage.values()) samples.flush();
+    },
   });
-  const byStage = new Map<Stage, { observe(value: number): void }>(
+  const byStage = new Map<Stage, Gathered>(
     (['queue', 'fsync', 'commit', 'apply', 'answer'] as const).map((stage) => [
       stage,
-      stages.labels(stage),
+      gathered((ms) => stages.observe({ stage }, inSeconds(ms))),
     ]),
   );
-  const byName = new Map<CounterName, Counter>();
-  for (const [name, help] of Object.entries(counters)) {
-    const counter = new Counter({ name: `bellwether_${name}_total`, help, registers: [registry] });
-    byName.set(name as CounterName, counter);
-  }
+  const counts = new Map<string, number>();
+  for (const [name, help] of Object.entries(counters))
+    new Counter({
+      name: `bellwether_${name}_total`,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(counts.get(name) ?? 0);
+      },
+    });
   const delays = new Histogram({
     name: 'bellwether_event_loop_delay_seconds',
     help: 'How late the event loop of the main thread was, sampled',
@@ -125,8 +135,8 @@ export function createMetrics(): AgentMetrics {
   const lag = createLoopLag((lateMs) => delays.observe(inSeconds(lateMs)));
   return {
     registry,
-    stage: (stage, ms) => byStage.get(stage)?.observe(inSeconds(ms)),
-    count: (name, by = 1) => byName.get(name)?.inc(by),
+    stage: (stage, ms) => byStage.get(stage)?.add(ms),
+    count: (name, by = 1) => void counts.set(name, (counts.get(name) ?? 0) + by),
     gauge: (name, help, read) => {
       new Gauge({
         name: `bellwether_${name}`,
