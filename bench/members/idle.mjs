@@ -1,7 +1,7 @@
 // What an agent costs while nothing happens: memory and processor time of five agents as the demo
 // starts them, some seconds after the last of them has joined. The leader beats for four others, a
 // voter answers and beats back, a learner only listens.
-// With `--release COMMIT`, five agents of that commit rest beside them, and CPU times are compared.
+// With `--release COMMIT`, five agents of that commit rest beside them, and their costs are compared.
 // With `--only daemons [--count PINS]`, it runs idle-daemons.mjs instead.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -74,8 +74,15 @@ async function besideRelease({ release, rounds, seconds, settleMs, say }) {
     await wait(settleMs);
     const [peer, ours] = await Promise.all(systems.map(percentOf));
     const what = 'processor of five resting agents';
+    const [peerMB, oursMB] = systems.map(({ cluster }) =>
+      median(cluster.nodes.map((node) => megabytes(node.pid(), 'status', 'VmRSS'))),
+    );
+    const memory = { what: 'memory of the median agent, RSS', ours: oursMB, peer: peerMB };
     return {
-      rows: [row({ what, unit: '% of a core', ours, peer, peerName: release })],
+      rows: [
+        row({ what, unit: '% of a core', ours, peer, peerName: release }),
+        row({ ...memory, unit: 'MB', peerName: release }),
+      ],
       profileText: '',
     };
   } finally {

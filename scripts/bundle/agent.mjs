@@ -8,6 +8,12 @@ const commands = /^src\/cli\/(act|commands\/(agent|join))\.ts$/;
 const isOtherCommand = (source, importer) =>
   importer.endsWith('command-modules.ts') && !commands.test(source);
 
+/**
+ * A thread keeps the text of its whole script. These large parts share no state with the rest, so
+ * an agent that needs one takes it from the main bundle.
+ */
+const seldomUsed = new Set(['src/system/undici.ts', 'src/monitoring/notify/mail.ts']);
+
 /** The source of each script, and the statements of its loader, which `load` evaluates it in. */
 const scripts = {
   // The agent saves a missing cache itself, once it has loaded its modules.
@@ -38,7 +44,7 @@ function asAscii({ path, text }) {
   return { path, contents: Buffer.from(text.replace(/[^\0-\x7f]/g, escapeOf)) };
 }
 
-async function buildScript(options, name, id, plugins) {
+async function buildScript(options, name, id, rest) {
   const { metafile, outputFiles } = await build({
     ...options,
     entryPoints: { [`${name}-script-${id}`]: scripts[name].source },
@@ -49,7 +55,7 @@ async function buildScript(options, name, id, plugins) {
     define: { ...options.define, 'import.meta.url': 'bundleUrl' },
     banner: { js: opening },
     footer: { js: '})' },
-    plugins: [...plugins, ...options.plugins],
+    plugins: [rest, ...options.plugins],
   });
   return { metafile, outputFiles: outputFiles.map(asAscii) };
 }
@@ -71,10 +77,12 @@ function buildLoader({ entryPoints, outdir, ...options }, name, id) {
 
 /** `options` and `metafile` are those of the main bundle. Returns the results of the builds. */
 export function buildAgent(options, metafile, id) {
-  const otherCommands = restFromMain(options.absWorkingDir, metafile, isOtherCommand);
+  const isLeftOut = (source, importer) =>
+    seldomUsed.has(source) || isOtherCommand(source, importer);
+  const rest = restFromMain(options.absWorkingDir, metafile, isLeftOut);
   return Promise.all(
     scriptNames.flatMap((name) => [
-      buildScript(options, name, id, name === 'agent' ? [otherCommands] : []),
+      buildScript(options, name, id, rest),
       buildLoader(options, name, id),
     ]),
   );
