@@ -1,7 +1,7 @@
 /**
- * Decides when the catalog's writer commits. Its transaction spans the applies of 100 ms, since a
- * commit costs more than a small entry. Answers may leave before the commit: their entries are
- * durable in the log, which a restart replays.
+ * Decides when the catalog's writer commits. In a run of applies, its transaction spans those of
+ * 100 ms, since a commit costs more than a small entry. Answers may leave before the commit: their
+ * entries are durable in the log, which a restart replays.
  *
  * The writer commits by itself before any other call. Other connections can't see an open
  * transaction, so their reads wait for `committed`.
@@ -11,7 +11,10 @@ import type { Ms } from '../base/brand.ts';
 const openMsMax: Ms = 100;
 
 export interface CatalogCommits {
-  /** False while other connections read often, since each read would wait for a commit. */
+  /**
+   * False for a lone apply, whose later commit would wake the writer again, and while other
+   * connections read often, since each read would wait for a commit.
+   */
   mayStayOpen(): boolean;
   /** Call it with the outcome of each apply. */
   onApplied(isOpen: boolean): void;
@@ -28,6 +31,7 @@ export function createCatalogCommits(
   let due: NodeJS.Timeout | null = null;
   let last: Promise<void> = Promise.resolve();
   let readMs: Ms = -Infinity;
+  let appliedMs: Ms = -Infinity;
 
   const cancel = (): void => {
     if (due !== null) clearTimeout(due);
@@ -40,8 +44,12 @@ export function createCatalogCommits(
   };
 
   return {
-    mayStayOpen: () => performance.now() - readMs > openMsMax,
+    mayStayOpen: () => {
+      const sinceMs = performance.now() - openMsMax;
+      return appliedMs >= sinceMs && readMs < sinceMs;
+    },
     onApplied: (isOpen) => {
+      appliedMs = performance.now();
       if (isOpen) due ??= setTimeout(commitNow, openMsMax);
       else cancel();
     },

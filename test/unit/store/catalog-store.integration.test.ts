@@ -272,7 +272,9 @@ describe('snapshots', () => {
 });
 
 describe('the open transaction', () => {
-  beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+  beforeEach(
+    () => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }),
+  );
   afterEach(() => void vi.useRealTimers());
 
   /** What a restart would find. */
@@ -288,11 +290,12 @@ describe('the open transaction', () => {
       BEGIN SELECT RAISE(ABORT, 'a planted failure'); END`);
   }
 
+  /** The first apply is alone and is committed at once. The others are a run. */
   async function withUncommitted(dir: string, prepare = (): void => undefined) {
     const store = await openCatalogStore({ dir, log: fakeLog(0, 100) });
     prepare();
     for (const entry of puts(5)) await store.apply([entry]);
-    expect([store.appliedIndex(), committedIn(dir)]).toEqual([5, 0]);
+    expect([store.appliedIndex(), committedIn(dir)]).toEqual([5, 1]);
     return store;
   }
 
@@ -326,7 +329,7 @@ describe('the open transaction', () => {
     }));
 
   test.each([
-    ['its commit', 'meta', "NEW.key = 'applied'", 5],
+    ['its commit', 'meta', "NEW.key = 'applied' AND NEW.value = '5'", 5],
     ['a later apply', 'index_rows', "NEW.key = 'key-6'", 6],
   ])('fails the store and every read if %s fails', (_, table, condition, count) =>
     withFolder(async (dir) => {
@@ -338,7 +341,7 @@ describe('the open transaction', () => {
       for (const read of Object.values(reads)) await expect(read(store)).rejects.toThrow('planted');
       await expect(store.apply(puts(6).slice(5))).rejects.toThrow('planted');
       await store.close();
-      expect(committedIn(dir)).toBe(0);
+      expect(committedIn(dir)).toBe(1);
     }),
   );
 });
