@@ -2,7 +2,7 @@
 // puts and gets, a multipart upload, a download, the listing of a large bucket, small puts beside
 // an upload, and slow readers. Payloads are not signed.
 // --count is the size of that bucket, and scales the other loads. --only takes some of the loads.
-// --release COMMIT adds agents of that commit, and compares their CPU time.
+// --release COMMIT adds agents of that commit, and compares their rates and CPU time.
 import { hash, randomBytes, randomInt } from 'node:crypto';
 import { createCluster, freePorts } from '../../test/e2e/cluster.ts';
 import { send } from '../../test/e2e/requests.ts';
@@ -10,7 +10,7 @@ import { xmlTexts } from '../../test/e2e/s3-requests.ts';
 import { startGarageNodes } from '../../test/s3/garage.ts';
 import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { cpuSecondsOf, peakMegabytesOf } from '../harness/cpu-time.mjs';
-import { median, rounded, row } from '../harness/figures.mjs';
+import { median, pairedRow, rounded, row } from '../harness/figures.mjs';
 import { createS3Pool } from '../harness/s3-pool.mjs';
 import { inLanes } from '../pins/pins-load.mjs';
 import { putsBeside, readSlowly } from './s3-crowds.mjs';
@@ -19,6 +19,7 @@ export const peers = ['garage'];
 
 const listedUsual = 100_000;
 const megabytesMax = 500;
+const warmUpRounds = 2;
 const usualParts = { partBytes: 16_000_000, lanes: 4 };
 const boto3Parts = { partBytes: 8 * 2 ** 20, lanes: 10 };
 const names = ['master-1', 'master-2', 'worker-1'];
@@ -199,6 +200,20 @@ async function slowRows(system, crowd) {
   return { rows, ok: served === crowd.readers };
 }
 
+function releaseRows({ what, unit }, ours, theirs, peerName) {
+  const pairsOf = (figure) => ours.map((own, i) => [own[figure], theirs[i][figure]]);
+  return [
+    pairedRow({ what, unit, pairs: pairsOf('rate'), peerName, digits: 0 }),
+    pairedRow({
+      what: 'CPU time of each',
+      unit: 'ms',
+      pairs: pairsOf('cpuMs'),
+      peerName,
+      digits: 2,
+    }),
+  ];
+}
+
 export async function run({ count = listedUsual, only, peer, release, rounds, say }) {
   const systems = [];
   try {
@@ -221,16 +236,19 @@ export async function run({ count = listedUsual, only, peer, release, rounds, sa
     }
     for (const load of loads) {
       const results = systems.map(() => []);
-      for (let round = 1; round <= rounds; round++)
-        for (const [at, system] of systems.entries())
-          results[at].push(await measure(system, load, say));
+      // Two builds are compared warm. Their first rounds would compare V8's compiling.
+      const firstRound = release ? 1 - warmUpRounds : 1;
+      for (let round = firstRound; round <= rounds; round++)
+        for (const system of round % 2 === 0 ? systems.toReversed() : systems) {
+          const result = await measure(system, load, say);
+          if (round >= 1) results[systems.indexOf(system)].push(result);
+        }
       const medianAt = (at, figure) => median(results.at(at).map((result) => result[figure]));
       const ours = medianAt(0, 'rate');
       const theirs = peer ? medianAt(1, 'rate') : null;
       if (peer) ok &&= ours >= load.share * theirs;
       rows.push(row({ ...load, ours, peer: theirs, peerName: 'Garage', digits: 0 }));
-      const cpu = { ours: medianAt(0, 'cpuMs'), peer: medianAt(-1, 'cpuMs'), peerName: release };
-      if (release) rows.push(row({ what: 'CPU time of each', unit: 'ms', ...cpu }));
+      if (release) rows.push(...releaseRows(load, results[0], results.at(-1), release));
     }
     if (isChosen('mixed'))
       rows.push(...(await mixedRows(systems, { bytes: scaled(200e6), rounds, say })));
