@@ -18,7 +18,7 @@ const mutantsPerJob = 300;
 const outputOf = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { cwd: root, encoding: 'utf8' });
 
-/** The stage `agents` takes more than half of the gate's time, so it has a job to itself. */
+/** The stage `agents` takes about half of the gate's time, so it has a job to itself. */
 export function gateJobs(): Job[] {
   const stages = outputOf('.ci/run', '--list').match(/^\S+/gm) ?? [];
   const others = stages.filter((stage) => stage !== 'agents');
