@@ -31,7 +31,8 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
     agrees ? 'A recount of the stored votes agrees.' : `A RECOUNT DISAGREES: it says ${recount}.`,
   ];
   const rows = others.map(({ peer, code }) => [nameOf(peer), whyNotText(code)]);
-  return `${wrapText(lines.join('\n'))}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
+  const table = rows.length === 0 ? '' : `\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
+  return `${wrapText(lines.join('\n'))}\n${table}`;
 }
 
 function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {

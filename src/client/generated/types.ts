@@ -2580,7 +2580,7 @@ export interface Operations {
     };
     answer: CompatDaemonStatus;
   };
-  /** Starts, stops or restarts a daemon, or returns its state */
+  /** Returns a daemon's state, or with the scope `admin` starts, stops or restarts it */
   compatDaemonAction: {
     input: {
       body: {

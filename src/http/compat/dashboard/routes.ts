@@ -207,7 +207,7 @@ function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
       operationId: 'compatDaemonAction',
       method: 'POST',
       url: '/api/dashboard/daemon/action',
-      summary: 'Starts, stops or restarts a daemon, or returns its state',
+      summary: "Returns a daemon's state, or with the scope `admin` starts, stops or restarts it",
       access: 'read',
       writesIf: acts,
       body: actionBody,
