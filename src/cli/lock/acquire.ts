@@ -15,6 +15,8 @@ import { type Instant, instantNow, msSince } from './instant.ts';
 
 const pollMs: Ms = 100;
 const askMsMax: Ms = 10_000;
+/** The agent gives up first, so that a lost quorum is not taken for a silent agent. */
+const confirmMsMax: Ms = 8000;
 /** After a signal, a request in flight gets this long, so that its grant can be given back. */
 const lastAnswerMs: Ms = 2000;
 
@@ -79,7 +81,8 @@ export async function acquire(
     try {
       const leader = needsLead ? await actingLeaderOf(client, stopped) : null;
       const sent = instantNow();
-      const { fence } = await client.acquireLock({ name, body: { ttlMs, holdMs } }, how);
+      const request = { name, timeoutMs: confirmMsMax, body: { ttlMs, holdMs } };
+      const { fence } = await client.acquireLock(request, how);
       // After a slow answer too little time may be left. A repeat with the same key renews.
       if (stopped.aborted || msSince(sent) < timetableOf(ttlMs).termMs / 2)
         return { fence, sent, leader };

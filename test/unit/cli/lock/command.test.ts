@@ -18,12 +18,16 @@ test.each(['a echo --no-wait', 'a echo -- x', 'a true'])('lock %s lacks its --',
 });
 
 test('an unconfirmed take is no job that was cut short', async () => {
-  const acquire = () => Promise.reject(new AgentError('outcome-unknown', 'no quorum'));
+  const acquire = vi.fn((_: object) =>
+    Promise.reject(new AgentError('outcome-unknown', 'no quorum')),
+  );
   const { run } = await withLocks({ acquire });
   expect(await run(['lock', 'a', '--no-wait', '--', 'true'])).toMatchObject({
     code: 5,
     err: expect.stringContaining('the job was not started'),
   });
+  // The command itself gives up after 10 s, with the code for an agent that does not answer.
+  expect(acquire.mock.lastCall?.[0]).toMatchObject({ timeoutMs: 8000 });
 });
 
 test('a signal ends the wait with a reason, and a grant in flight is given back', async () => {
