@@ -10,7 +10,6 @@ import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { FederationPage } from '../fleet/daemon-services.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { type Lock, readLocks, shownLock } from '../locks/rows.ts';
 import type { Alert, BackupRecords } from '../monitoring/api.ts';
 import type { Exposure } from '../monitoring/rules/fleet-incidents.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
@@ -47,9 +46,7 @@ import { type Mode, modeOf, standsStill } from './mode.ts';
 import { createSituationReader } from './situation.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
 import { leaderRow, memberRow, type StatusInput, statusPage } from './status-page.ts';
-
-/** The counts of the index on the status page may be this old. */
-const countsMsMax: Ms = 250;
+import { createStoredFacts, type StoredFacts } from './stored-facts.ts';
 
 /** A leader that is silent for this long counts as lost, whatever the election timeouts are. */
 const leaderSilentMsMax: Ms = 5000;
@@ -176,30 +173,12 @@ export function createStatusCache(deps: StatusCacheDeps): () => Promise<StatusPa
 export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   const { replica, directory, leadership, stores } = node;
   const { zone: zoneAtStart } = node.certificate();
-  let counts: Readonly<Record<string, number>> = {};
-  let countsAtMs = Number.NEGATIVE_INFINITY;
-  let countsIndex: LogIndex | null = null;
-
-  async function indexCounts(): Promise<Readonly<Record<string, number>>> {
-    const nowMs = deps.clock.now().monoMs;
-    const moved = stores.catalog.appliedIndex() !== countsIndex;
-    if (moved && nowMs - countsAtMs > countsMsMax) {
-      countsAtMs = nowMs;
-      const answer = await stores.catalog.query('index.counts', {});
-      counts = answer.value as typeof counts;
-      countsIndex = answer.appliedIndex;
-    }
-    return counts;
-  }
-
-  let locks: { readonly index: LogIndex; readonly shown: Lock[] } | null = null;
-
-  async function currentLocks(): Promise<Lock[]> {
-    const index = stores.catalog.appliedIndex();
-    if (locks?.index !== index)
-      locks = { index, shown: (await readLocks(stores.catalog)).map(shownLock) };
-    return locks.shown;
-  }
+  const storedFacts = createStoredFacts({
+    catalog: stores.catalog,
+    monoMs: () => deps.clock.now().monoMs,
+    indexing: deps.indexing,
+    readMaintenance: () => deps.maintenanceState()?.read(),
+  });
 
   function mode(): Mode {
     const input = voting();
@@ -253,10 +232,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     };
   }
 
-  async function input(): Promise<StatusInput> {
-    const index = await indexCounts();
-    const indexing = await deps.indexing();
-    await deps.maintenanceState()?.read();
+  function input({ index, indexing, warnings }: StoredFacts): StatusInput {
     const { members, voters } = directory.configuration();
     const undialable = members
       .filter(({ peerId, votes }) => votes && !voters.includes(peerId))
@@ -284,6 +260,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
         ...engineWarnings(deps.config, deps.kuboDown()),
         ...setupWarnings(setups),
         ...deps.warnings(),
+        ...warnings,
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),
         ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),
       ],
@@ -312,13 +289,14 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   });
 
   async function build(): Promise<StatusPage> {
-    const known = await input();
+    const stored = await storedFacts();
+    const known = input(stored);
     const page = statusPage(known);
     const backupTargets = deps.backups()?.conditions() ?? [];
     const own = { backupTargets, removal: node.removal(), exposure: deps.exposure() };
     const incidents = incidentsOf({ ...(await situationOf(known, page)), ...own });
     const backup = deps.backups()?.status();
-    return { incidents, ...page, locks: await currentLocks(), ...(backup && { backup }) };
+    return { incidents, ...page, locks: stored.locks, ...(backup && { backup }) };
   }
 
   const { metrics, health, replication } = deps;
@@ -356,7 +334,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     member: async (name) => {
       const certificate = directory.byName(name);
       if (certificate === null) return null;
-      const row = memberRow(await input(), certificate);
+      const row = memberRow(input(await storedFacts()), certificate);
       const { record, recordAgeMs } = deps.health.of(certificate.peerId);
       const age = recordAgeMs === null ? null : Math.round(recordAgeMs);
       return {

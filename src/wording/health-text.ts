@@ -101,6 +101,7 @@ export const warningTitle = phrasesOf(
     'daemons-missing': 'Daemons missing',
     'stored-twice': 'Content stored twice',
     'store-unavailable': 'Store unavailable',
+    'catalog-unreadable': 'Catalog unreadable',
     'damage-repaired': 'Damage repaired',
     'log-went-backwards': 'Log entries lost',
     'tls-certificate': 'TLS certificate',
