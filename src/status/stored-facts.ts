@@ -4,7 +4,7 @@
  * last read, with a warning.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
-import { errorText } from '../base/error.ts';
+import { asAgentError, type ErrorCode, errorText } from '../base/error.ts';
 import { type Lock, readLocks, shownLock } from '../locks/rows.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { CatalogStore } from '../store/api.ts';
@@ -14,6 +14,8 @@ import type { StatusPage } from './status-document.ts';
 /** The counts of the index on the status page may be this old. */
 const countsMsMax: Ms = 250;
 const readMsMax: Ms = 3000;
+/** The errors of a catalog that hangs or has failed. An agent that starts or stops has others. */
+const faults: ReadonlySet<ErrorCode> = new Set(['timeout', 'disk-full', 'damaged', 'internal']);
 
 export interface StoredFactsDeps {
   readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>;
@@ -94,6 +96,7 @@ export function createStoredFacts(deps: StoredFactsDeps): () => Promise<StoredFa
       last = await within(readMsMax, 'the catalog', reading);
       return last;
     } catch (thrown) {
+      if (!faults.has(asAgentError(thrown).code)) throw thrown;
       const warning = unreadable(thrown);
       const end = (): void => {
         overdue = null;

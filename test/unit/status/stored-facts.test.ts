@@ -1,9 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
 import { createStoredFacts, type StoredFactsDeps } from '../../../src/status/stored-facts.ts';
 
-test('while the catalog hangs, the last facts stand with a warning, and only one read waits', async () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+function setUp() {
   const readMaintenance = vi.fn(async () => undefined);
   const facts = createStoredFacts({
     catalog: { appliedIndex: () => 1, query: async () => ({ value: { entries: [] } }) },
@@ -11,6 +10,19 @@ test('while the catalog hangs, the last facts stand with a warning, and only one
     indexing: async () => ({ indexed: 7 }),
     readMaintenance,
   } as unknown as StoredFactsDeps);
+  return { facts, readMaintenance };
+}
+
+test('an agent that is starting does not blame its catalog', async () => {
+  const { facts, readMaintenance } = setUp();
+  readMaintenance.mockRejectedValueOnce(new AgentError('unavailable', 'not joined'));
+  await expect(facts()).rejects.toThrow('not joined');
+});
+
+test('while the catalog hangs, the last facts stand with a warning, and only one read waits', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { facts, readMaintenance } = setUp();
   const well = { indexing: { indexed: 7 }, warnings: [] };
   const outdated = { ...well, warnings: [{ code: 'catalog-unreadable' }] };
   expect(await facts()).toMatchObject(well);
