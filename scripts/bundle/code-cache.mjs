@@ -108,7 +108,7 @@ async function exercise({ start, kill, ask, until }, home, caches) {
   await askFirst('PUT', '/v1/index/knowledge_graph/failover', {});
   await leads('first');
   writeFileSync(request, '');
-  await until('caches', () => caches.every(existsSync));
+  await until('caches', () => caches.every((path) => existsSync(path)));
 }
 
 /** `folder`: that of the bundle. */
@@ -119,6 +119,8 @@ export async function fillCache(folder) {
   const run = createRun(folder, home, AbortSignal.timeout(runMsMax));
   try {
     await exercise(run, home, caches);
+    // At their start the agents wrote caches of their own, which have less and would be preferred.
+    rmSync(join(folder, 'cache', String(cachedDataVersionTag())), { recursive: true, force: true });
   } catch (thrown) {
     // A slow or narrow machine is no reason to be left without a bundle.
     console.error(`no code cache, starts take longer: ${thrown.message}`);
@@ -126,6 +128,4 @@ export async function fillCache(folder) {
     await run.end();
     rmSync(home, { recursive: true });
   }
-  // At their start the agents wrote caches of their own, which have less and would be preferred.
-  rmSync(join(folder, 'cache', String(cachedDataVersionTag())), { recursive: true, force: true });
 }
