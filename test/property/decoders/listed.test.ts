@@ -113,6 +113,7 @@ const own: Readonly<Record<string, string>> = {
   'search/native/download.ts': 'a tarball that tar-stream reads; only a pinned file is kept',
   'search/native/npm-settings.ts': "the output of the user's npm, decoded under a catch",
   'system/child-server.ts': 'the input from its parent',
+  'system/code-cache.ts': 'a file of this installation, used only if its checksum fits',
   'cli/lock/guard-process.ts': 'the input from its parent',
   'mcp/tools.ts': 'JSON that it has just written',
   'cli/passphrase.ts': "the user's own key file; what is no text counts as random bytes",
