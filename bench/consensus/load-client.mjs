@@ -1,14 +1,15 @@
 // A light HTTP load: N connections, each with one request at a time over a raw socket, so that the
-// load costs a fraction of what it measures. Runs as a process of its own; takes its task as JSON
-// on the command line and prints the result as JSON.
+// load costs a fraction of what it measures. Runs as a process of its own, and takes its task as JSON
+// on the command line. Each message `{ seconds, warmupSeconds }` starts a turn, and gets its result.
 //
-// task: { kind, host, port, token, clients, batch, seconds, warmupSeconds, prefix }
+// task: { kind, host, port, token, clients, batch, prefix }
 // kind `agent`: PUT of one entry, or POST of `batch` of them; `etcd`: a put, or one transaction of
 // `batch` puts, through its JSON gateway. The same keys and values for both.
 import { connect } from 'node:net';
+import { setTimeout as wait } from 'node:timers/promises';
 
 const task = JSON.parse(process.argv[2] ?? '{}');
-const { kind, host, port, token, clients, batch, seconds, warmupSeconds, prefix } = task;
+const { kind, host, port, token, clients, batch, prefix } = task;
 
 const latenciesMs = [];
 const refused = new Map();
@@ -63,56 +64,67 @@ function answerLength(text) {
   return last < 0 ? null : last + 7;
 }
 
+/** Opens a connection. The returned function sends requests on it until `running` ends. */
 function client() {
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host, port, noDelay: true });
-    let pending = '';
-    let sentMs = 0;
-    const send = () => {
-      if (!running) return socket.end(resolve);
-      sentMs = performance.now();
-      socket.write(nextRequest());
-    };
-    socket.setEncoding('latin1');
-    socket.on('connect', send);
-    socket.on('error', reject);
-    socket.on('data', (chunk) => {
-      pending += chunk;
-      const length = answerLength(pending);
-      if (length === null || pending.length < length) return;
-      const status = pending.slice(9, 12);
-      if (status === '200') answered += 1;
-      if (counting) {
-        if (status === '200') latenciesMs.push(performance.now() - sentMs);
-        else refused.set(status, (refused.get(status) ?? 0) + 1);
-      }
-      pending = pending.slice(length);
+  const socket = connect({ host, port, noDelay: true });
+  let pending = '';
+  let sentMs = 0;
+  let onRest = () => undefined;
+  const send = () => {
+    if (!running) return onRest();
+    sentMs = performance.now();
+    socket.write(nextRequest());
+  };
+  socket.setEncoding('latin1');
+  socket.on('data', (chunk) => {
+    pending += chunk;
+    const length = answerLength(pending);
+    if (length === null || pending.length < length) return;
+    const status = pending.slice(9, 12);
+    if (status === '200') answered += 1;
+    if (counting) {
+      if (status === '200') latenciesMs.push(performance.now() - sentMs);
+      else refused.set(status, (refused.get(status) ?? 0) + 1);
+    }
+    pending = pending.slice(length);
+    send();
+  });
+  return () =>
+    new Promise((resolve) => {
+      onRest = resolve;
       send();
     });
-  });
 }
 
-const all = Promise.all(Array.from({ length: clients }, client));
-await new Promise((resolve) => setTimeout(resolve, warmupSeconds * 1000));
-counting = true;
-const startedMs = performance.now();
-await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
-counting = false;
-const elapsedS = (performance.now() - startedMs) / 1000;
-running = false;
-await all;
+const senders = Array.from({ length: clients }, client);
 
-latenciesMs.sort((a, b) => a - b);
-const at = (share) => latenciesMs[Math.floor(latenciesMs.length * share)] ?? null;
-console.log(
-  JSON.stringify({
+async function takeTurn({ seconds, warmupSeconds }) {
+  latenciesMs.length = 0;
+  answered = 0;
+  running = true;
+  const all = Promise.all(senders.map((sendAll) => sendAll()));
+  await wait(warmupSeconds * 1000);
+  counting = true;
+  const startedMs = performance.now();
+  await wait(seconds * 1000);
+  counting = false;
+  const elapsedS = (performance.now() - startedMs) / 1000;
+  running = false;
+  await all;
+
+  latenciesMs.sort((a, b) => a - b);
+  const at = (share) => latenciesMs[Math.floor(latenciesMs.length * share)] ?? null;
+  return {
     perSecond: (latenciesMs.length * batch) / elapsedS,
     p50Ms: at(0.5),
     p99Ms: at(0.99),
-    /** Of the whole run, warm-up included. */
+    /** Of the whole turn, warm-up included. */
     writes: answered * batch,
     maxMs: latenciesMs.at(-1) ?? null,
     refused: Object.fromEntries(refused),
     cpuS: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
-  }),
-);
+  };
+}
+
+process.on('message', async (turn) => process.send(await takeTurn(turn)));
+process.on('disconnect', () => process.exit(0));

@@ -1,21 +1,26 @@
 // The CPU time of a log write on three voters, against a release, and the rate against etcd.
 // Two identical processes can differ by a fifth for their whole life, so each round starts new
-// clusters. The machine's speed drifts too, so the systems take short turns within a round.
+// clusters. The machine's speed changes by half within seconds, so the systems take short turns.
 // BELLWETHER_PROGRAM replaces this build, which lets a release run against itself.
+import { setTimeout as wait } from 'node:timers/promises';
 import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { programOf, settledLeader, startCluster, tokenOf } from '../harness/cluster.mjs';
 import { peakMegabytesOf, startCpuClock } from '../harness/cpu-time.mjs';
 import { pairedRow, rounded, row } from '../harness/figures.mjs';
 import { startEtcd } from '../peers/etcd.mjs';
-import { loadOn } from './write-load.mjs';
+import { startLoad } from './write-load.mjs';
 
-const clientCounts = [1, 64];
-const turns = 4;
+const turnSeconds = 0.4;
+/** The rate is counted from then on. The CPU time is that of the whole turn. */
+const rampSeconds = 0.05;
+/** Followers apply, and catalogs commit, this long after a turn's last answer. */
+const drainMs = 150;
 /** V8 compiles what runs hot while it runs, which takes this many writes from each crowd. */
 const compileWrites = new Map([
   [64, 40_000],
-  [1, 1500],
+  [1, 2000],
 ]);
+const clientCounts = [...compileWrites.keys()];
 
 async function startAgents(say, program) {
   const started = await startCluster(say, { logLevel: 'warn' }, program);
@@ -37,28 +42,39 @@ async function startPeer() {
   };
 }
 
-async function takeTurn({ task, pids }, clients, seconds) {
+async function takeTurn({ load, pids }, seconds) {
   const cpuMs = startCpuClock(pids);
-  const asked = { ...task, clients, batch: 1, prefix: `p${Date.now()}`, warmupSeconds: 0.2 };
-  const { writes, perSecond, refused } = await loadOn(asked, seconds);
+  const { writes, perSecond, refused } = await load.takeTurn(seconds, rampSeconds);
   if (Object.keys(refused).length > 0) throw new Error(`refused: ${JSON.stringify(refused)}`);
+  await wait(drainMs);
   return { writes, perSecond, cpuMs: cpuMs() };
 }
 
-async function warm(system) {
-  for (const [clients, wanted] of compileWrites)
-    for (let done = 0; done < wanted; ) done += (await takeTurn(system, clients, 2)).writes;
+async function warm(system, wanted) {
+  for (let done = 0; done < wanted; ) done += (await takeTurn(system, 1)).writes;
 }
 
-/** The figures of each system, from turns in alternating order. */
-async function measure(systems, clients, seconds) {
-  const sums = new Map(systems.map((system) => [system, { writes: 0, perSecond: 0, cpuMs: 0 }]));
-  for (let turn = 0; turn < turns; turn++)
-    for (const system of turn % 2 === 0 ? systems : systems.toReversed()) {
-      const figures = await takeTurn(system, clients, seconds / turns);
-      for (const [name, value] of Object.entries(figures)) sums.get(system)[name] += value;
-    }
-  return [...sums.values()].map(({ writes, perSecond, cpuMs }) => ({
+/** The figures of each system, from turns in alternating order. The last system is etcd. */
+async function measure(started, clients, seconds) {
+  const systems = started.map(({ task, pids }) => ({
+    pids,
+    load: startLoad({ ...task, clients, batch: 1, prefix: `p${clients}` }),
+    sums: { writes: 0, perSecond: 0, cpuMs: 0 },
+  }));
+  const [ours, release, etcd] = systems;
+  const turns = Math.ceil(seconds / turnSeconds);
+  try {
+    const wanted = compileWrites.get(clients);
+    await Promise.all([warm(ours, wanted), warm(release, wanted), warm(etcd, 1)]);
+    for (let turn = 0; turn < turns; turn++)
+      for (const system of turn % 2 === 0 ? systems : [release, ours, etcd]) {
+        const figures = await takeTurn(system, turnSeconds);
+        for (const [name, value] of Object.entries(figures)) system.sums[name] += value;
+      }
+  } finally {
+    for (const { load } of systems) load.end();
+  }
+  return systems.map(({ sums: { writes, perSecond, cpuMs } }) => ({
     cpuUs: (1000 * cpuMs) / writes,
     perSecond: perSecond / turns,
   }));
@@ -69,7 +85,6 @@ async function runRound(programs, seconds, say) {
   try {
     for (const program of programs) systems.push(await startAgents(say, program));
     systems.push(await startPeer());
-    await Promise.all(systems.slice(0, programs.length).map(warm));
     const cases = [];
     for (const clients of clientCounts) cases.push(await measure(systems, clients, seconds));
     const peakMB = Math.max(...systems[0].pids.map((pid) => peakMegabytesOf({ pid })));
