@@ -4,9 +4,10 @@
 // BELLWETHER_PROGRAM replaces this build, which lets a release run against itself.
 import { setTimeout as wait } from 'node:timers/promises';
 import { programOfCommit } from '../../test/upgrade/releases.ts';
-import { programOf, settledLeader, startCluster, tokenOf } from '../harness/cluster.mjs';
+import { programOf, tokenOf } from '../harness/cluster.mjs';
 import { peakMegabytesOf, startCpuClock } from '../harness/cpu-time.mjs';
 import { pairedRow, rounded, row } from '../harness/figures.mjs';
+import { withPair } from '../harness/pairs.mjs';
 import { startEtcd } from '../peers/etcd.mjs';
 import { startLoad } from './write-load.mjs';
 
@@ -22,15 +23,10 @@ const compileWrites = new Map([
 ]);
 const clientCounts = [...compileWrites.keys()];
 
-async function startAgents(say, program) {
-  const started = await startCluster(say, { logLevel: 'warn' }, program);
-  const leader = await settledLeader(started);
-  return {
-    task: { kind: 'agent', port: leader.httpPort, token: tokenOf(leader) },
-    pids: started.cluster.nodes.map((node) => node.pid()),
-    end: started.end,
-  };
-}
+const systemOf = ({ cluster, leader }) => ({
+  task: { kind: 'agent', port: leader.httpPort, token: tokenOf(leader) },
+  pids: cluster.nodes.map((node) => node.pid()),
+});
 
 async function startPeer() {
   const etcd = await startEtcd();
@@ -80,17 +76,16 @@ async function measure(started, clients, seconds) {
   }));
 }
 
-async function runRound(programs, seconds, say) {
-  const systems = [];
+async function runRound(pair, seconds) {
+  const etcd = await startPeer();
   try {
-    for (const program of programs) systems.push(await startAgents(say, program));
-    systems.push(await startPeer());
+    const systems = [...pair.map(systemOf), etcd];
     const cases = [];
     for (const clients of clientCounts) cases.push(await measure(systems, clients, seconds));
     const peakMB = Math.max(...systems[0].pids.map((pid) => peakMegabytesOf({ pid })));
     return { cases, peakMB };
   } finally {
-    for (const system of systems) await system.end();
+    await etcd.end();
   }
 }
 
@@ -98,7 +93,7 @@ export async function writesBesideRelease({ release, rounds, seconds, say }) {
   const programs = [programOf(), programOfCommit(release)];
   const results = [];
   for (let round = 1; round <= rounds; round++) {
-    results.push(await runRound(programs, seconds, say));
+    results.push(await withPair({ programs, turn: round, say }, (pair) => runRound(pair, seconds)));
     const text = ({ cpuUs, perSecond }) => `${rounded(cpuUs, 0)} us ${rounded(perSecond, 0)}/s`;
     for (const [i, figures] of results.at(-1).cases.entries())
       say(`round ${round}, ${clientCounts[i]} clients: ${figures.map(text).join(', ')}`);
