@@ -1,13 +1,14 @@
 /**
  * The `backup` and `restore` commands. Each works on one file, or on a target, which is a folder or
- * a bucket. This file tells their forms apart; the code for targets is loaded on demand.
+ * a bucket. The code for targets is loaded on demand.
  */
 
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { present } from '../../base/assert.ts';
-import { makeBackup, restore, verify } from '../backup/file-backup.ts';
-import type { BackupOptions, RestoreOptions } from '../backup/options.ts';
+import { runBackup } from '../backup/backup-forms.ts';
+import { restore } from '../backup/file-backup.ts';
+import { type BackupOptions, type RestoreOptions, takesOnly } from '../backup/options.ts';
 import type { Run } from '../command.ts';
 import { type CommandOutcome, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -16,20 +17,6 @@ import type { Io } from '../io.ts';
 import { bytesPerSecond, durationMsOrNever, repeated } from '../option-values.ts';
 import { passphraseOf, withPassphraseOptions, withSpellings } from '../passphrase.ts';
 
-const backupFlags: readonly (keyof BackupOptions)[] = [
-  'to',
-  'from',
-  'only',
-  'limitRate',
-  'newGeneration',
-  'existing',
-  'withBlocks',
-  'at',
-  'keepFor',
-  'remove',
-  'dryRun',
-  'yes',
-];
 const restoreFlags: readonly (keyof RestoreOptions)[] = [
   'only',
   'missing',
@@ -38,72 +25,6 @@ const restoreFlags: readonly (keyof RestoreOptions)[] = [
   'blocks',
   'yes',
 ];
-
-const flagOf = (name: string): string =>
-  name === 'blocks' ? '--no-blocks' : `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`;
-
-/** Refuses those of `flags` that this form of the command would ignore. */
-function takesOnly<Flag extends string>(
-  form: string,
-  taken: readonly Flag[],
-  flags: readonly Flag[],
-  options: Partial<Record<Flag, unknown>>,
-): void {
-  const isGiven = (name: Flag): boolean =>
-    name === 'blocks' ? !options[name] : options[name] !== undefined;
-  const other = flags.find((name) => isGiven(name) && !taken.includes(name));
-  if (other !== undefined) throw new ExitError('usage', `${form} does not take ${flagOf(other)}`);
-}
-
-async function runBackup(
-  words: readonly string[],
-  options: BackupOptions,
-  io: Io,
-): Promise<CommandOutcome> {
-  const [first, second] = words;
-  const takes = (form: string, ...taken: (keyof BackupOptions)[]): void =>
-    takesOnly(`backup ${form}`, taken, backupFlags, options);
-  const isSubcommand = ['verify', 'ls', 'prune', 'schedule'].includes(first ?? '');
-  if (first === undefined && options.to !== undefined) {
-    takes('--to', 'to', 'only', 'limitRate', 'newGeneration', 'existing');
-    return (await import('../backup/to-target.ts')).backUpToTarget(options, io);
-  }
-  if (first === 'verify' && second !== undefined) {
-    takes('verify FILE', 'withBlocks');
-    return verify(second, options, io);
-  }
-  if (first !== undefined && !isSubcommand && second === undefined) {
-    takes('FILE', 'withBlocks');
-    return makeBackup(first, options, io);
-  }
-  if (words.join() === 'schedule' && options.remove) {
-    takes('schedule --remove', 'remove');
-    return (await import('../backup/schedule.ts')).removeSchedule(options, io);
-  }
-  if (words.join() === 'schedule' && options.to !== undefined) {
-    takes('schedule', 'to', 'only', 'limitRate', 'at', 'keepFor');
-    return (await import('../backup/schedule.ts')).installSchedule(options, io);
-  }
-  if (words.join() === 'prune' && options.from !== undefined) {
-    takes('prune', 'from', 'keepFor', 'dryRun', 'yes');
-    return (await import('../backup/prune-target.ts')).pruneTarget(options, io);
-  }
-  if (first === 'ls' && second !== undefined && options.from !== undefined) {
-    takes('ls', 'from');
-    return (await import('../backup/list-contents.ts')).listContents(second, options, io);
-  }
-  const isInspection = first === 'ls' || first === 'verify';
-  if (isInspection && options.from !== undefined && second === undefined) {
-    takes(first, 'from');
-    return (await import('../backup/inspect-target.ts')).inspections[first](options, io);
-  }
-  throw new ExitError(
-    'usage',
-    `backup: got '${words.join(' ')}'. It takes FILE to make a backup, or verify FILE to read ` +
-      'one back (./verify is a file of that name). For a target it takes --to TARGET, ' +
-      'schedule --to TARGET, or ls, verify or prune with --from TARGET',
-  );
-}
 
 async function runRestore(
   file: string | undefined,
