@@ -4,7 +4,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCountedCluster } from './counted-cluster.ts';
 import { type Steps, totalOf } from './counters.ts';
 
-const budgetOfASecond = { commits: 0, syncs: 0, frames: 32, timers: 62 };
+/** The only syncs are each voter's probe of its disk, once in 10 s. */
+const budgetOfASecond = { commits: 0, syncs: 0.3, frames: 32, timers: 62 };
 /** Most periods divide this. */
 const sampleMs = 10_000;
 const samplesMax = 6;
