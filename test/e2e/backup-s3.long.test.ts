@@ -126,9 +126,9 @@ test('a run is killed at each of its writes in turn, and a full bucket harms not
     return cli('master-1', 'sync', source, 'work', '--keep', '1').then(() => next);
   };
   /** The agent refuses a CAR that lacks a block, whatever it has itself. */
-  async function expectRestorable(wanted: Awaited<ReturnType<typeof change>>): Promise<void> {
+  async function expectRestorable(wanted: Awaited<ReturnType<typeof change>>, ...flags: string[]) {
     await cli('master-1', 'name', 'rm', 'work');
-    await cli('master-1', 'restore', '--from', target, '--only', '@work');
+    await cli('master-1', 'restore', '--from', target, '--only', '@work', ...flags);
     await expectContent('master-1', '@work', wanted);
   }
 
@@ -156,7 +156,13 @@ test('a run is killed at each of its writes in turn, and a full bucket harms not
     child = spawn(nodeBinary(), [cluster.program, ...words], { env: variables, stdio: 'ignore' });
     expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
     kinds.push(lastWrite.replace(/.*\/(\w+)\/[\w-]+\.(\w+)\.age$/, '$1 $2'));
-    await expectRestorable(kinds.includes('snapshots list') ? unsaved : saved);
+    if (kinds.includes('snapshots json')) {
+      // The cluster never learnt of this complete snapshot, as if its data folder had been set back.
+      const [, id = ''] = /([\w-]+)\.json\.age$/.exec(lastWrite) ?? [];
+      const refused = await run('master-1', 'restore', '--from', target, '--only', '@work');
+      expect(refused).toMatchObject({ exit: 4, err: expect.stringContaining(id) });
+      await expectRestorable(unsaved, '--snapshot', id);
+    } else await expectRestorable(kinds.includes('snapshots list') ? unsaved : saved);
     saved = await change(100 + write);
     const { complete, sentBlocks } = await json<Made>('master-1', 'backup', '--to', target);
     expect([complete, sentBlocks === 0]).toEqual([true, write > 3]);
