@@ -156,13 +156,13 @@ test('a run is killed at each of its writes in turn, and a full bucket harms not
     child = spawn(nodeBinary(), [cluster.program, ...words], { env: variables, stdio: 'ignore' });
     expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
     kinds.push(lastWrite.replace(/.*\/(\w+)\/[\w-]+\.(\w+)\.age$/, '$1 $2'));
-    if (kinds.includes('snapshots json')) {
+    if (kinds.includes('snapshots list')) {
       // The cluster never learnt of this complete snapshot, as if its data folder had been set back.
-      const [, id = ''] = /([\w-]+)\.json\.age$/.exec(lastWrite) ?? [];
+      const [, id = ''] = /([\w-]+)\.\w+\.age$/.exec(lastWrite) ?? [];
       const refused = await run('master-1', 'restore', '--from', target, '--only', '@work');
       expect(refused).toMatchObject({ exit: 4, err: expect.stringContaining(id) });
       await expectRestorable(unsaved, '--snapshot', id);
-    } else await expectRestorable(kinds.includes('snapshots list') ? unsaved : saved);
+    } else await expectRestorable(saved);
     saved = await change(100 + write);
     const { complete, sentBlocks } = await json<Made>('master-1', 'backup', '--to', target);
     expect([complete, sentBlocks === 0]).toEqual([true, write > 3]);
