@@ -4,7 +4,7 @@
 # a second run takes a second and a changed version builds anew.
 # `modules` has to name the folders of the modules, each with a slash behind it.
 root=${BELLWETHER_DAEMONS:-${XDG_CACHE_HOME:-$HOME/.cache}/bellwether/daemons}
-go_version=1.26.10
+go_version=1.27.5
 
 say() { echo "${0##*/}: $*" >&2; }
 fail() { say "$*"; exit 1; }

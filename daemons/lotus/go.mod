@@ -1,7 +1,7 @@
 // Lotus for the tests only. It verifies no proofs and no BLS signatures: never run it on a network.
 module bellwether/daemons/lotus
 
-go 1.26.10
+go 1.27.0
 
 tool github.com/filecoin-project/lotus/cmd/lotus
 

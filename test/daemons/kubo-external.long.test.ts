@@ -133,7 +133,7 @@ const runs = ({ state }: DaemonView): boolean => state === 'running';
 test.each(['basic', 'bearer'] as const)('%s auth out of a file lets us look', async (type) => {
   const view = await watch({ url, auth: { type, file: file(type) } }, runs);
   expect(view).toMatchObject({ mode: 'external', pid: null, checkError: null });
-  expect(view.finding).toMatchObject({ version: '0.43.1' });
+  expect(view.finding).toMatchObject({ version: '0.43.2' });
 });
 
 test('a wrong or missing secret is reported as the cause', async () => {

@@ -68,7 +68,7 @@ test('kubo starts although another program has its port, and reports its details
     ({ state, finding }) => state === 'running' && finding?.facts.pins_count === 1,
     120_000,
   );
-  expect(view.finding).toMatchObject({ ready: true, version: '0.43.1', problems: [] });
+  expect(view.finding).toMatchObject({ ready: true, version: '0.43.2', problems: [] });
   expect(view.finding?.facts).toMatchObject({
     storage_max: 1_000_000_000,
     datastore_type: 'flatfs',

@@ -1,3 +1,3 @@
 module github.com/filecoin-project/filecoin-ffi
 
-go 1.25.7
+go 1.27.0

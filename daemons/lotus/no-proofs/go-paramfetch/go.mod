@@ -1,3 +1,3 @@
 module github.com/filecoin-project/go-paramfetch
 
-go 1.25.7
+go 1.27.0
