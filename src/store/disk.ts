@@ -10,6 +10,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import { AgentError, errorText, isDiskFull, systemCode } from '../base/error.ts';
 import { isOnLocalDisk } from '../system/disk-space.ts';
+import { freeBuffer } from '../system/free-buffer.ts';
 
 export interface DiskFile {
   /** Writes all of `bytes` at `position`. */
@@ -184,14 +185,6 @@ async function readWhole(path: string): Promise<Buffer> {
   }
 }
 
-/**
- * Frees a buffer now. A segment is megabytes large and off-heap, where the garbage collector of an
- * idle process would leave it for minutes. Small buffers share a pool and are left alone.
- */
-function free({ buffer }: Buffer): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength > Buffer.poolSize) buffer.transfer(0);
-}
-
 /** The operating system's file system. */
 export function createDisk(): Disk {
   const { O_CREAT, O_TRUNC, O_RDWR, O_DSYNC } = constants;
@@ -212,7 +205,8 @@ export function createDisk(): Disk {
         throw new AgentError('damaged', `${path}: the disk can't read it`, { cause });
       }
     },
-    free,
+    // A segment is megabytes large, and an idle process would not collect it for minutes.
+    free: freeBuffer,
     list: (dir) => fs.readdir(dir),
     makeDir: async (dir) => {
       const made = await fs.mkdir(dir, { recursive: true, mode: 0o700 });

@@ -23,6 +23,7 @@ import { cachedDataVersionTag } from 'node:v8';
 import { Script } from 'node:vm';
 import { threadId } from 'node:worker_threads';
 import { crc32 } from 'node:zlib';
+import { freeBuffer } from './free-buffer.ts';
 
 const checksumBytes = 4;
 
@@ -68,11 +69,6 @@ function writeCache(path: string, data: Buffer, sourceCrc: number): void {
   }
 }
 
-/** V8 does not keep the source's buffer or the cache's, and an idle agent would for minutes. */
-function free({ buffer }: Buffer): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength > Buffer.poolSize) buffer.transfer(0);
-}
-
 /** `url` names an ASCII file with one function expression, as scripts/bundle/agent.mjs writes. */
 export function compileScript(url: URL, name: string): CachedScript {
   const path = fileURLToPath(url);
@@ -84,8 +80,9 @@ export function compileScript(url: URL, name: string): CachedScript {
   const cachedData = readCache(ownPath, sourceCrc) ?? readCache(shippedPath, sourceCrc);
   const script = new Script(source.toString('latin1'), { filename: basename(path), cachedData });
   const isCached = script.cachedDataRejected === false;
-  free(source);
-  if (cachedData !== undefined) free(cachedData);
+  // V8 keeps neither buffer, and an idle agent would not collect them for minutes.
+  freeBuffer(source);
+  if (cachedData !== undefined) freeBuffer(cachedData);
   const save = (to: string): void => writeCache(to, script.createCachedData(), sourceCrc);
   return {
     isCached,
