@@ -1,6 +1,6 @@
-# Two images. `docker build .` makes the agent: the bundle, search's native runtime and Node 24.
+# Two images. `docker build .` makes the agent: the bundle, search's native runtime and Node 26.
 # `docker build --target daemons .` adds kubo and ipfs-cluster. See docs/deploy.md.
-ARG BUILD_IMAGE=node:24-bookworm-slim
+ARG BUILD_IMAGE=node:26-bookworm-slim
 ARG BASE_IMAGE=debian:bookworm-slim
 
 # Bundles the program. It installs packages only if the checkout has none.
@@ -11,10 +11,12 @@ COPY . .
 # Discard packages that were installed for another platform.
 RUN node_modules/.bin/node -e 0 2>/dev/null || rm -rf node_modules dist
 # Slim base images have no root certificates, and kubo needs them, so Node's own are written out.
+# They also lack libatomic, which Node needs, so it is copied from this image.
 # The chmod makes the files readable for the agent's user even if the checkout has a strict umask.
 RUN export PATH="$PWD/node_modules/.bin:$PATH" && node scripts/setup.mjs --build \
   && node -p 'tls.rootCertificates.join("\n")' >ca-certificates.crt \
-  && chmod -R a+rX dist config node_modules/node/bin scripts/healthcheck.mjs
+  && mkdir lib && cp -L "$(ldd node_modules/node/bin/node | awk '/libatomic/ { print $3 }')" lib \
+  && chmod -R a+rX lib dist config node_modules/node/bin scripts/healthcheck.mjs
 
 FROM ${BASE_IMAGE} AS agent
 RUN groupadd --gid 10001 bellwether \
@@ -22,6 +24,7 @@ RUN groupadd --gid 10001 bellwether \
   && install -d -o bellwether -g bellwether -m 0700 /data /keys \
   && ln -s /opt/bellwether/dist/bellwether.mjs /usr/local/bin/bellwether
 COPY --from=build /src/node_modules/node/bin/node /usr/local/bin/node
+COPY --from=build /src/lib/libatomic.so.1 /usr/lib/
 COPY --from=build /src/dist /opt/bellwether/dist
 COPY --from=build /src/config /opt/bellwether/config
 COPY --from=build /src/scripts/healthcheck.mjs /opt/bellwether/scripts/

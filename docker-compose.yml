@@ -57,7 +57,7 @@ services:
       context: .
       target: agent
       args:
-        BUILD_IMAGE: ${BUILD_IMAGE:-node:24-bookworm-slim}
+        BUILD_IMAGE: ${BUILD_IMAGE:-node:26-bookworm-slim}
         BASE_IMAGE: ${BASE_IMAGE:-debian:bookworm-slim}
     entrypoint: [sh, -ec]
     command: ["test -f /data/certificate.jwt || bellwether init --name master-1"]
@@ -127,7 +127,7 @@ services:
       context: .
       target: daemons
       args:
-        BUILD_IMAGE: ${BUILD_IMAGE:-node:24-bookworm-slim}
+        BUILD_IMAGE: ${BUILD_IMAGE:-node:26-bookworm-slim}
         BASE_IMAGE: ${BASE_IMAGE:-debian:bookworm-slim}
         DAEMONS: "yes"
     entrypoint: [sh, -ec]

@@ -187,7 +187,7 @@ const options = {
   splitting: true,
   chunkNames: 'chunk-[hash]',
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   format: 'esm',
   banner: { js: banner },
   define: {

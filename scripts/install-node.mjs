@@ -10,7 +10,7 @@ const nodeRangeOf = (root) =>
   JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).optionalDependencies.node;
 
 /**
- * Whether this binary runs, and is in package.json's range, which has the form `^24.22.3`.
+ * Whether this binary runs, and is in package.json's range, which has the form `^26.13.1`.
  * @param {string} root
  * @param {string} node
  */

@@ -36,6 +36,11 @@ if (refusal !== null) fail(refusal);
 const node = runsOn(process.versions.node)
   ? process.execPath
   : (packagedNode() ?? nodeFor(process.platform, process.arch));
+// After this failure, npm keeps the release that was installed before.
+const trial = spawnSync(node, ['--version'], { encoding: 'utf8' });
+if (trial.status !== 0)
+  fail(`the Node that it brings does not run: ${trial.error?.message ?? trial.stderr.trim()}`);
+
 const installer = join(root, 'dist/install-native.mjs');
 // A failure does not fail the installation: the agent fetches what it lacks, or runs without.
 if (spawnSync(node, [installer, `${os}-${cpu}`], { stdio: 'inherit' }).status !== 0)

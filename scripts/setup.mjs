@@ -108,9 +108,9 @@ const wanted = createHash('sha256')
   .update(readFileSync(join(root, 'native/package-lock.json')))
   .digest('hex');
 const stamp = join(root, 'node_modules/.bellwether-lock');
-const node24 = join(root, 'node_modules/.bin/node');
+const ownNode = join(root, 'node_modules/.bin/node');
 const isInstalled = () =>
-  existsSync(node24) && existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted;
+  existsSync(ownNode) && existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted;
 
 /** npm does not update the Node of `installNode`. It keeps its path, which a service may name. */
 function renewOtherNode() {
@@ -139,24 +139,24 @@ async function install() {
   await run('npm', ['install', '--prefix', 'native', '--ignore-scripts', ...quiet]);
   erase();
   renewOtherNode();
-  if (!existsSync(node24)) {
+  if (!existsSync(ownNode)) {
     // What npm's configuration says of all packages: this one is nothing without its script.
-    console.error("Node 24 is missing: running the install script of the package 'node' ...");
+    console.error("Node 26 is missing: running the install script of the package 'node' ...");
     await run('npm', ['rebuild', 'node', '--ignore-scripts=false', '--loglevel=error'], {
       mayFail: true,
     });
   }
-  if (!existsSync(node24)) {
+  if (!existsSync(ownNode)) {
     console.error("the package 'node' has no Node for this platform: installing another build ...");
     const running = isWantedNode(root, process.execPath) ? process.execPath : null;
     const node = installNode(root, process.platform, process.arch) ?? running;
-    mkdirSync(dirname(node24), { recursive: true });
-    rmSync(node24, { force: true });
-    if (node !== null) symlinkSync(relative(dirname(node24), node), node24);
+    mkdirSync(dirname(ownNode), { recursive: true });
+    rmSync(ownNode, { force: true });
+    if (node !== null) symlinkSync(relative(dirname(ownNode), node), ownNode);
   }
-  if (!existsSync(node24)) {
-    console.error(`npm could not install Node 24 for ${process.platform} ${process.arch}`);
-    console.error('install the newest Node 24 yourself, and run this with it');
+  if (!existsSync(ownNode)) {
+    console.error(`npm could not install Node 26 for ${process.platform} ${process.arch}`);
+    console.error('install the newest Node 26 yourself, and run this with it');
     process.exit(1);
   }
   writeFileSync(stamp, wanted);
@@ -195,7 +195,7 @@ if (!isInstalled() || (wantsBundle && !isBuilt())) {
   if (!isInstalled()) await install();
   if (wantsBundle && !isBuilt()) {
     const erase = showStep('building');
-    await run(node24, ['scripts/build.mjs']);
+    await run(ownNode, ['scripts/build.mjs']);
     erase();
   }
 }

@@ -27,7 +27,7 @@ async function bundle(bug) {
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     format: 'esm',
     logLevel: 'error',
     plugins: planted === null ? [] : [planted.plugin],

@@ -1,5 +1,6 @@
 /** The scripts that make the package, on small made-up projects, with the real npm and git. */
 import {
+  chmodSync,
   cpSync,
   mkdirSync,
   mkdtempSync,
@@ -8,6 +9,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
@@ -163,6 +165,24 @@ test('a command whose install script was blocked prints how to run that script',
   expect(exitCode).toBe(1);
   const advice = stderr.split('\n').at(-1) ?? '';
   expect((await execa('sh', ['-c', advice])).stdout).toBe('completed');
+});
+
+test('an installation fails if the packaged Node lacks a system library', async () => {
+  const installed = join(root, 'installed');
+  for (const file of ['postinstall.mjs', 'install-node.mjs'])
+    cpSync(join(repository, 'scripts', file), join(installed, 'scripts', file));
+  const source = readFileSync(join(repository, 'src/cli/node-version.ts'), 'utf8');
+  write('installed/dist/node-version.mjs', stripTypeScriptTypes(source));
+  const node = 'installed/node_modules/node/bin/node';
+  write(node, '#!/bin/sh\necho "libatomic.so.1: cannot open shared object file" >&2; exit 127');
+  chmodSync(join(root, node), 0o755);
+  const oldNode = "Object.defineProperty(process.versions, 'node', { value: '24.24.1' })";
+  const script = join(installed, 'scripts/postinstall.mjs');
+  const args = [`--import=data:text/javascript,${oldNode}`, script];
+  expect(await execa(process.execPath, args, { reject: false })).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('does not run: libatomic.so.1'),
+  });
 });
 
 test("Node is installed under a global install's --allow-scripts", async () => {

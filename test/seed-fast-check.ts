@@ -1,5 +1,5 @@
 /** A setup file of vitest. Without it, fast-check takes its seed from the clock. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { testSeed } from './seed.ts';
 
 fc.configureGlobal({ seed: testSeed });

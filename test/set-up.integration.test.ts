@@ -200,10 +200,10 @@ test('where npm has no build that is new enough, the running Node is taken', asy
 });
 
 test('if the running Node is too old as well, the set-up says what to install', async () => {
-  leaveOldNode(npmWithoutNode, '24.999.0');
+  leaveOldNode(npmWithoutNode, '26.999.0');
   const { ended, says } = setUp();
   expect(await ended).toBe(1);
-  await says('install the newest Node 24 yourself');
+  await says('install the newest Node 26 yourself');
 });
 
 test('start and test say what to do where npm has left their set-up out', () => {

@@ -12,7 +12,7 @@ jobs:
   plan:
     runs-on: ubuntu-latest
     timeout-minutes: 10
-    container: node:24-bookworm
+    container: node:26-bookworm
     outputs:
       jobs: ${{ steps.jobs.outputs.list }}
     steps:
@@ -33,7 +33,7 @@ jobs:
     timeout-minutes: 90
     # The tests need root on Debian, for namespaces, packet filters and disk images.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     env:
       CI: 'true'
@@ -73,7 +73,7 @@ jobs:
     # The check starts a Docker engine of its own. That engine needs the host's cgroups, and a folder
     # that is not on an overlay file system.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       volumes:
         - /var/tmp

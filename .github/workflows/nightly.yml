@@ -15,7 +15,7 @@ jobs:
   audit:
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory '*'
@@ -28,7 +28,7 @@ jobs:
   programs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    container: node:24-bookworm
+    container: node:26-bookworm
     outputs:
       jobs: ${{ steps.jobs.outputs.list }}
     steps:
@@ -68,7 +68,7 @@ jobs:
     timeout-minutes: 180
     # The tests need root on Debian, for namespaces, packet filters and disk images.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

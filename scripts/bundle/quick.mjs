@@ -26,7 +26,7 @@ const builtinsAtFirstCall = {
           return new.target ? new real(...args) : real(...args);
         }`,
       );
-      return { contents: functions.join('\n') };
+      return { contents: `${functions.join('\n')}\nexport default { ${names.join(', ')} };` };
     });
   },
 };

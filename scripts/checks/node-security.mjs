@@ -28,7 +28,7 @@ async function findProblems() {
   const { runsOn } = await import(pathToFileURL('dist/node-version.mjs').href);
   const locked = readJson('package-lock.json').packages['node_modules/node'].version;
   const [, floor] = /^\^([\d.]+)$/.exec(readJson('package.json').optionalDependencies.node) ?? [];
-  if (floor === undefined) throw new Error("package.json's range of node must be like ^24.22.3");
+  if (floor === undefined) throw new Error("package.json's range of node must be like ^26.13.1");
   const releases = await fetchReleases();
   const versions = releases.map(({ version }) => version);
   if (!versions.includes(locked)) throw new Error(`the list is out of date: it lacks ${locked}`);

@@ -63,4 +63,7 @@ for _ in $(seq 120); do
   sleep 0.5
 done
 tar -C "$place/base" -c . | docker import - bellwether-base:testbed >/dev/null
-export BASE_IMAGE=bellwether-base:testbed BUILD_IMAGE=bellwether-base:testbed
+# Like Node's own image, the build image has libatomic, and the base image does not.
+cp -L /usr/lib/*/libatomic.so.1 "$place/base/usr/lib/"
+tar -C "$place/base" -c . | docker import - bellwether-build:testbed >/dev/null
+export BASE_IMAGE=bellwether-base:testbed BUILD_IMAGE=bellwether-build:testbed

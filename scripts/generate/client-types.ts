@@ -164,7 +164,6 @@ export async function clientFiles({
   const types = await compile(JSON.parse(JSON.stringify(root)), 'Operations', {
     additionalProperties: false,
     bannerComment: '',
-    format: false,
     unreachableDefinitions: true,
   });
   const table = JSON.stringify(Object.fromEntries(all.map(({ id, operation }) => [id, operation])));
@@ -174,6 +173,7 @@ export async function clientFiles({
       'The types of /openapi.json.',
       types
         .replace(shared, 'type $1 = ')
+        .replace(/^ +\*/gm, ' *')
         .replace(/^( \*\n)? \* This interface was referenced by .*\n.*\n/gm, '')
         .replaceAll(' *\n */', ' */')
         .replaceAll('/**\n */\n', '')

@@ -19,7 +19,7 @@ Version: ${version.replace('-', '~')}
 Architecture: ${architecture}
 Maintainer: The Bellwether project
 Installed-Size: ${kib}
-Depends: libc6 (>= 2.28), libstdc++6, libgcc-s1
+Depends: libc6 (>= 2.28), libatomic1, libstdc++6, libgcc-s1
 Section: net
 Priority: optional
 Description: agent for clusters of IPFS and Filecoin machines

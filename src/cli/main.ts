@@ -1,6 +1,6 @@
 /**
  * The entry point. It starts on Node 20 or newer and, if that version is not supported, re-runs the
- * command with the packaged Node 24. It must import nothing that Node 20 cannot load.
+ * command with the packaged Node 26. It must import nothing that Node 20 cannot load.
  */
 import { realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

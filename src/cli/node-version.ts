@@ -9,20 +9,17 @@ export function platformRefusal(os: string, cpu: string): string | null {
 }
 
 /**
- * Earlier versions have faults in HTTP/2 with which any client of a public gateway can end the
- * process (CVE-2026-123863) or make it leak sockets (CVE-2026-123865). Those before 24.16, all of
- * 25, and 26.0 also truncate SQLite text at the first NUL. Index keys that contain one would change
- * the catalog, and the next start would reject it as corrupt.
+ * Earlier versions of Node 26 have faults in HTTP/2 with which any client of a public gateway can
+ * end the process (CVE-2026-123863) or make it leak sockets (CVE-2026-123865). 26.0 also truncates
+ * SQLite text at the first NUL. Index keys that contain one would change the catalog, and the next
+ * start would reject it as corrupt.
  */
-export const nodesWanted = 'Node 24 from 24.22.3 on, or 26 from 26.13.1 on';
+export const nodesWanted = 'Node 26.13.1 or later';
 
 export function runsOn(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split('.').map((part) => parseInt(part, 10));
-  const isFrom = (firstMinor: number, firstPatch: number): boolean =>
-    minor > firstMinor || (minor === firstMinor && patch >= firstPatch);
-  if (major === 24) return isFrom(22, 3);
-  if (major === 26) return isFrom(13, 1);
-  return major > 26;
+  if (major !== 26) return major > 26;
+  return minor > 13 || (minor === 13 && patch >= 1);
 }
 
 /** The Node of `scripts/install-node.mjs` or the package `node`, beside the bundle or sources. */

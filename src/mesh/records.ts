@@ -27,13 +27,7 @@ import { recordAgeMsMax } from '../wire/gossip-pace.ts';
 import { createRecordStore, type RecordStore } from './record-store.ts';
 
 export type RecordVerdict =
-  | 'new'
-  | 'known'
-  | 'stale'
-  | 'other-cluster'
-  | 'malformed'
-  | 'forged'
-  | 'refused';
+  'new' | 'known' | 'stale' | 'other-cluster' | 'malformed' | 'forged' | 'refused';
 
 export interface Records
   extends Pick<RecordStore, 'summary' | 'digest' | 'newerThan' | 'missing' | 'pick' | 'size'> {

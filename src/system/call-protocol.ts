@@ -30,7 +30,7 @@ export interface Reply {
 }
 
 /** Posts one message. Throws if the message cannot be cloned. */
-export type Send<Item> = (items: readonly Item[], transfer: readonly Transferable[]) => void;
+export type Send<Item> = (items: readonly Item[], transfer: Transferable[]) => void;
 
 export function serializeError(thrown: unknown): SerializedError {
   const { code, message, cause } = asAgentError(thrown);

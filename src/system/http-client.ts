@@ -52,6 +52,8 @@ async function open(options: HttpOptions): Promise<HttpClient> {
   const { env = process.env, lookup } = options;
   const tls = { ...(ca && { ca }), ...(serverName && { servername: serverName }) };
   const shared = {
+    // `connections` limits the requests at once only if a connection carries one at a time.
+    allowH2: false,
     headersTimeout: silenceMsMax,
     bodyTimeout: silenceMsMax,
     connect: tls,

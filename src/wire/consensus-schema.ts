@@ -234,9 +234,10 @@ export const messageSchema = z.discriminatedUnion('type', [
 ]);
 
 /**
- * zod compiles an object schema when it first parses an object. A failover is the first use of up
+ * zod compiles an object schema when it parses its third object. A failover is the first use of up
  * to eight of these, one after the other, so a node compiles them at its start.
  */
 export function compileFailoverSchemas(): void {
-  for (const schema of [...votes, ...replication]) schema.safeParse({});
+  for (const schema of [...votes, ...replication])
+    for (let parses = 0; parses < 3; parses++) schema.safeParse({});
 }

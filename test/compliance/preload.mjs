@@ -1,4 +1,4 @@
-// Loaded into the pinning compliance checker, so that it runs offline and on Node 24. Without the
+// Loaded into the pinning compliance checker, so that it runs offline and on Node 26. Without the
 // `util` functions it skips four checks and still reports success.
 import { registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';

@@ -1,7 +1,7 @@
 /** Runs seeded random `ipfs files` commands against a real kubo and against our RPC port. */
 import { join, posix } from 'node:path';
 import { execa } from 'execa';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { localTreeOf } from '../../src/cli/local-tree.ts';
 import { emptyCache } from '../../src/cli/sync/file-cache.ts';
@@ -89,7 +89,11 @@ export async function compareWithKubo(sides: Sides, seed: number, count: number)
 
   for (const api of [[], ours]) await run(api, { words: ['rm', '--force', '/a', '/b', '/ü c'] });
   const done: string[] = [];
-  for (const each of fc.sample(steps, { seed, numRuns: count, unbiased: true })) {
+  for (const each of await fc.sample<Step>(steps, {
+    seed,
+    numRuns: count,
+    plugins: [fc.unbiased()],
+  })) {
     if (await differs(each)) continue;
     done.push(JSON.stringify(each));
     const [expected, actual] = await Promise.all([run([], each), run(ours, each)]);

@@ -15,7 +15,7 @@ export interface Source {
 export function writePackage(cluster: Cluster, folder: string, version: string, entry?: string) {
   const dist = join(folder, 'dist');
   mkdirSync(dist, { recursive: true });
-  const manifest = { name: 'bellwether', version, optionalDependencies: { node: '^24.16.0' } };
+  const manifest = { name: 'bellwether', version, optionalDependencies: { node: '^26.13.1' } };
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
   if (entry !== undefined) return writeFileSync(join(dist, 'bellwether.mjs'), entry);
   const built = dirname(cluster.program);

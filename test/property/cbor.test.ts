@@ -1,7 +1,7 @@
 /** The short way through CBOR against `cborg`: the same bytes, the same values, the same refusals. */
 import { isDeepStrictEqual } from 'node:util';
 import { decode as decodeCborg, encode as encodeCborg } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decode, encode } from '../../src/wire/cbor.ts';
 
@@ -58,8 +58,8 @@ function same(bytes: Uint8Array): void {
 }
 
 describe('CBOR', () => {
-  test('values are written as cborg writes them, and read as it reads them', () => {
-    fc.assert(
+  test('values are written as cborg writes them, and read as it reads them', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = encode(value);
         expect(Buffer.compare(bytes, encodeCborg(value))).toBe(0);
@@ -74,10 +74,10 @@ describe('CBOR', () => {
     expect(decode(encode(decode(encode(value))))).toEqual(value);
   });
 
-  test('damaged bytes are read or refused as cborg does it', () => {
+  test('damaged bytes are read or refused as cborg does it', async () => {
     const byte = fc.oneof(fc.integer({ min: 0, max: 255 }), fc.constantFrom(0x9f, 0xbf, 0xff));
     const damage = fc.tuple(values, fc.nat(), byte, fc.nat());
-    fc.assert(
+    await fc.assert(
       fc.property(damage, ([value, at, byte, cut]) => {
         const bytes = encode(value);
         const changed = Uint8Array.from(bytes);
@@ -90,7 +90,7 @@ describe('CBOR', () => {
     );
   });
 
-  test('any bytes are read or refused as cborg does it', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), same), { numRuns: 2000 });
+  test('any bytes are read or refused as cborg does it', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), same), { numRuns: 2000 });
   });
 });

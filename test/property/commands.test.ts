@@ -3,7 +3,7 @@
  * would end every replica in turn. The commands are made from the schema itself, so one of a new
  * type is among them. Texts and numbers are taken from few, to meet what is there already.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import type { CatalogLimits } from '../../src/catalog/limits.ts';
@@ -123,11 +123,11 @@ const limits: Partial<CatalogLimits> = {
 const madeOf = <T>(schema: z.ZodType<T>) =>
   arbitraryOf(z.toJSONSchema(schema) as Shape) as fc.Arbitrary<T>;
 
-test('every command and configuration that the schema takes is answered', () => {
+test('every command and configuration that the schema takes is answered', async () => {
   const command = fc.record({ command: madeOf(commandSchema), atMs: fc.constantFrom(...numbers) });
   const configuration = fc.record({ configuration: madeOf(configurationSchema) });
   const entry = fc.oneof({ weight: 9, arbitrary: command }, configuration);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 20, maxLength: 60 }), (entries) => {
       const { catalog, log, apply } = createBench(limits);
       const certificates = members.map((id) => certificateOf(id, 'worker'));

@@ -5,7 +5,9 @@ import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { debianServer } from '../debian-programs.ts';
 
-const base = join(homedir(), '.cache/bellwether/debian/systemd-base');
+/** The machines reach no mirror, so they have the `.deb`'s dependencies from the start. */
+const included = ['systemd', 'systemd-sysv', 'dbus', 'libatomic1'];
+const base = join(homedir(), '.cache/bellwether/debian', included.join('+'));
 /** These would change the host's kernel, or wait for a console. */
 const masked = [
   'systemd-sysctl.service',
@@ -23,7 +25,7 @@ export async function baseSystem(): Promise<string> {
   rmSync(draft, { recursive: true, force: true });
   const { program } = await debianServer('debootstrap', []);
   const env = { DEBOOTSTRAP_DIR: join(dirname(program), '../share/debootstrap') };
-  const packages = '--include=systemd,systemd-sysv,dbus';
+  const packages = `--include=${included.join(',')}`;
   await execa(program, ['--variant=minbase', packages, 'bookworm', draft], { env });
   writeFileSync(join(draft, 'etc/machine-id'), '');
   for (const unit of masked) symlinkSync('/dev/null', join(draft, 'etc/systemd/system', unit));

@@ -2,10 +2,7 @@
 export type Role = 'master' | 'worker' | 'leecher' | 'witness';
 export type MemberState = 'alive' | 'suspect' | 'failed' | 'left';
 export type Health = 'healthy' | 'degraded' | 'unhealthy' | 'unknown';
-/**
- * A newer agent may send more types
- *
- */
+/** A newer agent may send more types */
 export type AgentEvent = {
   seq: number;
   at: string;
@@ -211,9 +208,7 @@ export type AgentEvent = {
   | {
       type: 'authority-deleted';
       data: {
-        [k: string]: {
-          [k: string]: unknown;
-        };
+        [k: string]: never;
       };
     }
   | {
@@ -909,6 +904,7 @@ export interface Operations {
     input: {
       name: string;
       force?: boolean;
+      /** @default "unknown" */
       owner?: string;
     };
     answer: Forgotten;
@@ -958,7 +954,9 @@ export interface Operations {
   getContent: {
     input: {
       cid: string;
+      /** @default false */
       list?: boolean;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -969,7 +967,9 @@ export interface Operations {
     input: {
       cid: string;
       path: string;
+      /** @default false */
       list?: boolean;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -978,6 +978,7 @@ export interface Operations {
   /** Pins, or with `tree` names and loose pins, by name, size or date */
   listFiles: {
     input: {
+      /** @default "name" */
       sort?: 'name' | 'size' | 'date';
       descending?: boolean;
       tree?: boolean;
@@ -999,6 +1000,7 @@ export interface Operations {
       contains?: string;
       offset?: number;
       limit?: number;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1015,6 +1017,7 @@ export interface Operations {
       contains?: string;
       offset?: number;
       limit?: number;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1102,6 +1105,7 @@ export interface Operations {
       confirmMany?: boolean;
       body: {
         pin?: (string | AddPinBody)[];
+        /** @default [] */
         unpin?: string[];
       };
     };
@@ -1183,6 +1187,7 @@ export interface Operations {
   /** Names in alphabetical order, with their current versions */
   listNames: {
     input: {
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       after?: string;
@@ -1194,6 +1199,7 @@ export interface Operations {
   getName: {
     input: {
       name: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1211,7 +1217,7 @@ export interface Operations {
         keepForMs?: number | null;
         quotaBytes?: number | null;
         public?: boolean;
-        domain?: (string | string[]) | null;
+        domain?: string | string[] | null;
         listing?: boolean;
         previousFilesMs?: number;
         min?: number;
@@ -1236,6 +1242,7 @@ export interface Operations {
   getNameHistory: {
     input: {
       name: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       /** Lists only the versions that changed it, each with `atPath`; `/` lists all */
@@ -1247,6 +1254,7 @@ export interface Operations {
   getNameDiff: {
     input: {
       name: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       from?: number;
@@ -1296,6 +1304,7 @@ export interface Operations {
       body: {
         /** The file of `ipfs key export` */
         secret: string;
+        /** @default false */
         replace?: boolean;
       };
     };
@@ -1364,6 +1373,7 @@ export interface Operations {
   /** The shares that have not ended, newest first, without their links */
   listShares: {
     input: {
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1392,6 +1402,7 @@ export interface Operations {
        * listing
        */
       format?: string;
+      /** @default "all" */
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
       'car-version'?: '1';
@@ -1412,6 +1423,7 @@ export interface Operations {
        * listing
        */
       format?: string;
+      /** @default "all" */
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
       'car-version'?: '1';
@@ -1432,6 +1444,7 @@ export interface Operations {
        * listing
        */
       format?: string;
+      /** @default "all" */
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
       'car-version'?: '1';
@@ -1453,6 +1466,7 @@ export interface Operations {
        * listing
        */
       format?: string;
+      /** @default "all" */
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
       'car-version'?: '1';
@@ -1468,6 +1482,7 @@ export interface Operations {
     input: {
       cid?: string[];
       name?: string;
+      /** @default "exact" */
       match?: 'exact' | 'iexact' | 'partial' | 'ipartial';
       status?: ('queued' | 'pinning' | 'pinned' | 'failed')[];
       before?: string;
@@ -1520,6 +1535,7 @@ export interface Operations {
       derived?: boolean;
       after?: string;
       limit?: number;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1569,6 +1585,7 @@ export interface Operations {
         | 'content_metadata'
         | 'replication_state';
       key: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       unlessVersion?: number;
@@ -1613,6 +1630,7 @@ export interface Operations {
   searchFiles: {
     input: {
       q: string;
+      /** @default "hybrid" */
       mode?: 'hybrid' | 'text' | 'semantic';
       limit?: number;
       operators?: boolean;
@@ -1620,6 +1638,7 @@ export interface Operations {
       label?: string[];
       in?: string;
       allVersions?: boolean;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1629,9 +1648,11 @@ export interface Operations {
   getExtractedText: {
     input: {
       cid: string;
+      /** @default "" */
       path?: string;
       offset?: number;
       length?: number;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1640,13 +1661,17 @@ export interface Operations {
   /** The rows of `embeddings` that are nearest to a vector, by cosine */
   searchVectors: {
     input: {
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       body: {
         vector: number[];
         collection?: string;
+        /** @default 10 */
         limit?: number;
+        /** @default false */
         exact?: boolean;
+        /** @default {} */
         filter?: {
           [k: string]: string | number | boolean | null;
         };
@@ -1660,8 +1685,10 @@ export interface Operations {
       node: string;
       depth?: number;
       limit?: number;
+      /** @default "out" */
       direction?: 'out' | 'in' | 'both';
       type?: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1673,8 +1700,10 @@ export interface Operations {
       from: string;
       to: string;
       depth?: number;
+      /** @default "out" */
       direction?: 'out' | 'in' | 'both';
       type?: string;
+      /** @default "local" */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1844,6 +1873,7 @@ export interface Operations {
   addNetworkKey: {
     input: {
       body?: {
+        /** @default "unknown" */
         owner?: string;
       } | null;
     };
@@ -1853,7 +1883,9 @@ export interface Operations {
   switchNetworkKey: {
     input: {
       body?: {
+        /** @default "unknown" */
         owner?: string;
+        /** @default false */
         force?: boolean;
       } | null;
     };
@@ -1863,7 +1895,9 @@ export interface Operations {
   retireNetworkKeys: {
     input: {
       body?: {
+        /** @default "unknown" */
         owner?: string;
+        /** @default false */
         force?: boolean;
       } | null;
     };
@@ -1883,6 +1917,7 @@ export interface Operations {
   retireAuthority: {
     input: {
       body?: {
+        /** @default false */
         force?: boolean;
       } | null;
     };
@@ -2026,8 +2061,10 @@ export interface Operations {
           | 'ipns-expiring'
           | 'backup-stale'
           | 'storage-damage';
+        /** @default null */
         node?: string | null;
         durationMs: number;
+        /** @default "" */
         reason?: string;
       };
     };
@@ -2082,6 +2119,7 @@ export interface Operations {
   whatIfAdded: {
     input: {
       bytes: number;
+      /** @default "default" */
       zone?: string;
       tag?: string | string[];
     };
@@ -2135,6 +2173,7 @@ export interface Operations {
     input: {
       body?: {
         to?: string;
+        /** @default false */
         dryRun?: boolean;
       } | null;
     };
@@ -2178,7 +2217,9 @@ export interface Operations {
     input: {
       name: string;
       body?: {
+        /** @default "unknown" */
         owner?: string;
+        /** @default "" */
         reason?: string;
       } | null;
     };
@@ -2195,7 +2236,9 @@ export interface Operations {
   leaveCluster: {
     input: {
       body?: {
+        /** @default false */
         force?: boolean;
+        /** @default "unknown" */
         owner?: string;
       } | null;
     };
@@ -2210,7 +2253,9 @@ export interface Operations {
   pauseCluster: {
     input: {
       body?: {
+        /** @default "unknown" */
         owner?: string;
+        /** @default "" */
         reason?: string;
         forMs?: number | null;
       } | null;
@@ -2269,8 +2314,11 @@ export interface Operations {
     input: {
       body: {
         release: string;
+        /** @default false */
         dryRun?: boolean;
+        /** @default false */
         force?: boolean;
+        /** @default false */
         allowDowntime?: boolean;
       };
     };
@@ -2301,6 +2349,7 @@ export interface Operations {
   /** A backup of catalog, configuration and epoch, consistent and with its checksums */
   getBackup: {
     input: {
+      /** @default false */
       blocks?: boolean;
     };
     download: unknown;
@@ -2551,17 +2600,17 @@ export interface Operations {
     input: {
       body?: {
         backend_name?:
-          | (
-              | 'embedded'
-              | 'ipfs'
-              | 'ipfs_cluster'
-              | 'ipfs_cluster_follow'
-              | 'lotus'
-              | 'libp2p'
-              | 'ipfs_cluster_service'
-            )
+          | 'embedded'
+          | 'ipfs'
+          | 'ipfs_cluster'
+          | 'ipfs_cluster_follow'
+          | 'lotus'
+          | 'libp2p'
+          | 'ipfs_cluster_service'
           | null;
+        /** @default false */
         force_check?: boolean;
+        /** @default true */
         include_metrics?: boolean;
       } | null;
     };
@@ -2572,7 +2621,11 @@ export interface Operations {
     input: {
       body?: {
         daemon_type?:
-          | ('ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster')
+          | 'ipfs'
+          | 'ipfs_cluster_service'
+          | 'ipfs_cluster_follow'
+          | 'lotus'
+          | 'ipfs_cluster'
           | null;
         correlation_id?: string | null;
         timeout?: number | null;
@@ -2591,6 +2644,7 @@ export interface Operations {
           | 'lotus'
           | 'ipfs_cluster';
         action: 'start' | 'stop' | 'restart' | 'status';
+        /** @default false */
         force?: boolean;
         auto_heal?: boolean;
       };
@@ -2602,6 +2656,7 @@ export interface Operations {
     input: {
       body: {
         action: 'start' | 'stop' | 'restart' | 'status' | 'peers';
+        /** @default false */
         force_restart?: boolean;
       };
     };
@@ -2639,7 +2694,9 @@ export interface Operations {
   compatListClusterPins: {
     input: {
       which: 'service' | 'follow';
+      /** @default 0 */
       offset?: number;
+      /** @default 10000 */
       limit?: number;
     };
     answer: CompatClusterPins;
@@ -2668,6 +2725,7 @@ export interface Operations {
         service_type: 'service' | 'follow';
         cluster_name?: string | null;
         bootstrap_peer?: string | null;
+        /** @default false */
         overwrite?: boolean;
       };
     };
@@ -2688,6 +2746,7 @@ export interface Operations {
           kubo: string;
           addresses: string[];
         }[];
+        /** @default false */
         dryRun?: boolean;
       };
     };
@@ -2717,6 +2776,7 @@ export interface Operations {
           } | null;
           [k: string]: unknown;
         }[];
+        /** @default false */
         dryRun?: boolean;
       };
     };
@@ -2735,8 +2795,11 @@ export interface Operations {
     input: {
       body: {
         cids: string[];
+        /** @default false */
         keep?: boolean;
+        /** @default false */
         confirmMany?: boolean;
+        /** @default false */
         dryRun?: boolean;
       };
     };
@@ -2888,6 +2951,7 @@ export interface Status {
     until: string | null;
   } | null;
   locks?: Lock[];
+  /** Absent until a backup to a target is made or scheduled */
   backup?: BackupStatus;
 }
 export interface Incident {
@@ -3132,7 +3196,6 @@ export interface Lock {
   /** Set if its job has ended, and it is only kept until then */
   heldUntil: string | null;
 }
-/** Absent until a backup to a target is made or scheduled */
 export interface BackupStatus {
   /** The last complete one; null if a timer has made none yet */
   snapshot: string | null;
@@ -4110,10 +4173,14 @@ export interface SettingList {
 export interface Setting {
   key: string;
   value:
-    | (string | number | boolean)
+    | string
+    | number
+    | boolean
     | null
     | (
-        | (string | number | boolean)
+        | string
+        | number
+        | boolean
         | {
             [k: string]: unknown;
           }
@@ -4175,6 +4242,7 @@ export interface Usage {
     bytes: number;
     bytesWithCopies: number;
   }[];
+  /** Releases before 0.6 leave it out */
   oldVersions?: OldVersions;
 }
 export interface NodeUsage {
@@ -4195,7 +4263,6 @@ export interface NodeUsage {
   /** At that pace; null if that is never, or not known */
   fullInMs: number | null;
 }
-/** Releases before 0.6 leave it out */
 export interface OldVersions {
   /** What one copy of them adds to the current versions, for all names */
   bytes: number;
@@ -4386,19 +4453,7 @@ export interface BackupHold {
   until: string | null;
 }
 export interface BackupState {
-  backup: BackupStatus1 | null;
-}
-export interface BackupStatus1 {
-  /** The last complete one; null if a timer has made none yet */
-  snapshot: string | null;
-  /** The target that took that snapshot */
-  targetId?: string;
-  /** When that snapshot was taken */
-  at: string | null;
-  /** The time since then, or else since the timer was installed */
-  ageMs: number;
-  /** A wrong clock has dated it `ageMs` ahead */
-  isFromFuture?: boolean;
+  backup: BackupStatus | null;
 }
 export interface BackupCids {
   cids: string[];
@@ -4463,7 +4518,7 @@ export interface Daemon {
     until: string;
   } | null;
   pendingRestart?: string[];
-  network?: ('public' | 'private') | null;
+  network?: 'public' | 'private' | null;
   renewal?: {
     step:
       | 'fetching'
@@ -5092,18 +5147,6 @@ export interface CompatError {
         msg: string;
         type: string;
       }[];
-}
-export interface OldVersions1 {
-  /** What one copy of them adds to the current versions, for all names */
-  bytes: number;
-  /** Whether the holders have measured every version in time */
-  isComplete: boolean;
-  /** Largest first */
-  names: {
-    name: string;
-    versions: number;
-    bytes: number;
-  }[];
 }
 export interface PinRequestError {
   error: {

@@ -7,8 +7,7 @@ import { varint } from 'multiformats';
 import type { CID } from 'multiformats/cid';
 
 export type CarSection =
-  | { readonly roots: readonly CID[] }
-  | { readonly cid: CID; readonly bytes: Uint8Array };
+  { readonly roots: readonly CID[] } | { readonly cid: CID; readonly bytes: Uint8Array };
 
 /** Some packers name the empty identity CID in a file that holds only a part of a DAG. */
 export const isPlaceholder = ({ multihash }: CID): boolean =>

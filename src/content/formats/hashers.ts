@@ -32,8 +32,10 @@ export const isVerifiable = ({ code, size }: { code: number; size: number }): bo
   code === identityCode ||
   (hashOf(code) !== null && size >= digestBytesMin && size <= digestBytesMax);
 
+type Hasher = Omit<MultihashHasher, 'encode'>;
+
 /** The hasher of a multihash code, or null. `truncate` is the length of the wanted digest. */
-export function hasherOf(code: number): MultihashHasher | null {
+export function hasherOf(code: number): Hasher | null {
   const run = hashOf(code);
   if (run === null) return null;
   return {

@@ -10,8 +10,7 @@ import type { AgentError } from '../../base/error.ts';
 import type { TypedEvent } from '../../wire/event.ts';
 
 export type Outcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: AgentError };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: AgentError };
 
 /** Operations by name, each with one argument. */
 export type Operations<Table> = { [Name in keyof Table]: (args: never) => unknown };

@@ -69,7 +69,7 @@ export const onnxruntimeParts: NativeParts = {
 
 const usearch = (platform: string, bytes: number, sha256: string): NativePart => ({
   package: 'usearch',
-  version: '2.26.2',
+  version: '2.26.5',
   folder: `prebuilds/${platform}`,
   binaries: [{ name: 'usearch.node', bytes, sha256 }],
 });
@@ -77,19 +77,19 @@ const usearch = (platform: string, bytes: number, sha256: string): NativePart =>
 const usearchOnMacs = usearch(
   'darwin-arm64+x64',
   2_231_456,
-  'a260d8023a0a98d3b239da01759721ee58d62dad8641e7d95e37b6f4683dfba6',
+  '9cb3b1cc1e5ad1b912f1b14bc87bd39a6426eb17301350316e701b3322f6bd3b',
 );
 
 export const usearchParts: NativeParts = {
   'linux-x64': usearch(
     'linux-x64',
     4_460_840,
-    '4786af7a405818c608327e9951495f83073d9b881c4d9cef5087ec7d1fbde4c9',
+    '057df30fa99dcad498a90f7fecbd6051fb13e1e680e2bec75d05fd5b11deec0f',
   ),
   'linux-arm64': usearch(
     'linux-arm64',
     2_035_864,
-    '373dfb0c58b5af04b834319d69a23baa62f43074e940b7848fd4ae6357fcbe0c',
+    'e988931eaafd347b168ba6e6290999165de0725156d5d85f6935b54d0cc21636',
   ),
   'darwin-arm64': usearchOnMacs,
   'darwin-x64': usearchOnMacs,

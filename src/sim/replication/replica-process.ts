@@ -40,9 +40,7 @@ const reportTimeoutMs: Ms = 3000;
 const takersTimeoutMs: Ms = 100;
 
 export type CallName =
-  | keyof HolderCalls
-  | `edit ${keyof EditCalls}`
-  | `leader ${keyof LeaderCalls}`;
+  keyof HolderCalls | `edit ${keyof EditCalls}` | `leader ${keyof LeaderCalls}`;
 
 export interface ReplicaProcessDeps {
   readonly world: World;

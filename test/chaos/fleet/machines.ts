@@ -185,7 +185,7 @@ export async function createFleet(
     },
     kubo: (node: ChaosNode, path: string, file?: Buffer): Promise<Answer> => {
       const body = new FormData();
-      if (file !== undefined) body.set('file', new Blob([file]));
+      if (file !== undefined) body.set('file', new Blob([new Uint8Array(file)]));
       const url = `${urlOf(node, apiPorts.kubo)}/api/v0/${path}`;
       return request(url, { method: 'POST', body: file === undefined ? null : body });
     },

@@ -4,18 +4,13 @@ import { platformRefusal, runsOn } from '../../../src/cli/node-version.ts';
 test.each([
   ['20.20.2', false],
   ['22.22.0', false],
-  ['24.0.0', false],
-  ['24.15.0', false],
-  ['24.16.0', false],
-  ['24.21.9', false],
-  ['24.22.2', false],
-  ['24.22.3', true],
-  ['24.23.0', true],
+  ['24.24.1', false],
   ['25.9.0', false],
   ['26.0.0', false],
   ['26.12.2', false],
   ['26.13.0', false],
   ['26.13.1', true],
+  ['26.14.0', true],
   ['27.0.0', true],
 ])('Node %s runs the program: %s', (version, expected) => {
   expect(runsOn(version)).toBe(expected);

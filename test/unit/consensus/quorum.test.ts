@@ -1,5 +1,5 @@
 /** Majorities against a dumb oracle that counts every subset of voters. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isVoter, reached, verdict, votersOf } from '../../../src/consensus/quorum.ts';
 
@@ -23,9 +23,9 @@ function dumbBoth(
 }
 
 describe('reached', () => {
-  test('is the largest value that a majority of each half has reached', () => {
+  test('is the largest value that a majority of each half has reached', async () => {
     const values = fc.dictionary(fc.constantFrom(...names), fc.nat(20));
-    fc.assert(
+    await fc.assert(
       fc.property(halves, values, (config, value) => {
         const of = (peer: string): number => value[peer] ?? 0;
         const got = reached(config, of);
@@ -41,9 +41,9 @@ describe('reached', () => {
 });
 
 describe('verdict', () => {
-  test('is decided exactly when no open answer can change it', () => {
+  test('is decided exactly when no open answer can change it', async () => {
     const answers = fc.dictionary(fc.constantFrom(...names), fc.option(fc.boolean()));
-    fc.assert(
+    await fc.assert(
       fc.property(halves, answers, (config, answer) => {
         const of = (peer: string): boolean | null => answer[peer] ?? null;
         const best = dumbBoth(config, (peer) => of(peer) !== false);

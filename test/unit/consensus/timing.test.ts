@@ -1,5 +1,5 @@
 /** Timing rules and the arithmetic that keeps a lease inside every promise. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
 import type { Timing } from '../../../src/consensus/api.ts';
@@ -57,11 +57,11 @@ describe('validateTiming', () => {
 });
 
 describe('lease arithmetic', () => {
-  test('on any two clocks within the rate bound a lease ends before its promise', () => {
+  test('on any two clocks within the rate bound a lease ends before its promise', async () => {
     const rate = fc.double({ min: 1 - clockRateBound, max: 1 + clockRateBound, noNaN: true });
     const lease = fc.double({ min: 60, max: 60_000, noNaN: true });
     const slept = fc.double({ min: 0, max: skippedMsMax, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(lease, rate, rate, slept, (leaseMs, leader, voter, sleptMs) => {
         // The promise begins when the heartbeat arrives, at the earliest when it was sent.
         const leaseTrueMs = leaseLengthMs(leaseMs) / leader + sleptMs;

@@ -1,5 +1,5 @@
 /** The automatic voter rule as a table, and what it never does, by chance. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type Candidate,
@@ -179,8 +179,8 @@ describe('nextVoters', () => {
     expect(change?.voters.join(' ') ?? null).toBe(next);
   });
 
-  test('keeps the leader, never shrinks, asks only members that vote, settles', () => {
-    fc.assert(
+  test('keeps the leader, never shrinks, asks only members that vote, settles', async () => {
+    await fc.assert(
       fc.property(clusters, ({ members, states }) => {
         const all = membersOf(members.join(' '));
         const leader = all.find((member) => member.leads)?.peerId;
@@ -192,8 +192,8 @@ describe('nextVoters', () => {
     );
   });
 
-  test('does not promote again a voter that was demoted along with a removed one', () => {
-    fc.assert(
+  test('does not promote again a voter that was demoted along with a removed one', async () => {
+    await fc.assert(
       fc.property(clusters, fc.nat(), ({ members, states }, nth) => {
         const all = membersOf(members.join(' '));
         const leader = all.find((member) => member.leads)?.peerId;
@@ -243,8 +243,8 @@ describe('zones', () => {
 
   const sites = fc.dictionary(fc.constantFrom(...ids), fc.constantFrom('a', 'b', 'c', 'd'));
 
-  test('the rule settles with any zones and states', () => {
-    fc.assert(
+  test('the rule settles with any zones and states', async () => {
+    await fc.assert(
       fc.property(clusters, sites, ({ members, states }, zones) => {
         const all = zoned(members.map((id) => `${id}@${zones[id] ?? ''}`).join(' '));
         const leader = all.find((member) => member.leads)?.peerId;
@@ -258,10 +258,10 @@ describe('zones', () => {
     );
   });
 
-  test('a quorum survives each zone if any choice of voters allows that', () => {
+  test('a quorum survives each zone if any choice of voters allows that', async () => {
     const names = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6'];
     const places = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 3, maxLength: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(places, (zones) => {
         const members = zoned(zones.map((zone, at) => `${names[at]}@${zone}`).join(' '));
         const voters = settled({ members, voters: ['m1'], leader: 'm1', stateOf: () => good });

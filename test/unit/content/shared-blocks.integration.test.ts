@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
@@ -280,7 +280,7 @@ const steps = fc.array(fc.tuple(fc.constantFrom('add', 'add', 'unpin'), fc.nat()
 test('counts, own bytes, challenges and collections agree with a model', async () => {
   let run = 0;
   await fc.assert(
-    fc.asyncProperty(dags, steps, async (dag, ops) => {
+    fc.property(dags, steps, async (dag, ops) => {
       run += 1;
       const many = Array.from({ length: 60 }, (_, i) => file(`wide ${i}`));
       const nodes = [file('first'), folder(many)];

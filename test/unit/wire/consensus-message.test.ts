@@ -1,6 +1,6 @@
 /** Consensus messages: what goes in comes out, and nothing malformed gets past the decoder. */
 import { encode as encodeCbor } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { createPrng } from '../../../src/base/prng.ts';
@@ -116,8 +116,8 @@ describe('consensus messages', () => {
     }
   });
 
-  test('random bytes never get through as something else', () => {
-    fc.assert(
+  test('random bytes never get through as something else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         expect(() => decodeMessage(bytes)).toThrow(AgentError);
       }),

@@ -13,15 +13,17 @@ const election = [
 test.each([
   [false, election.length],
   [true, 0],
-])('with schemas compiled ahead: %s, an election compiles %i', async (isAhead, expected) => {
+])('with schemas compiled ahead: %s, three elections compile %i', async (isAhead, expected) => {
   vi.resetModules();
   const schemas = await import('../../../src/wire/consensus-schema.ts');
   // zod probes once whether it may compile at all.
-  schemas.messageSchema.parse({ type: 'timeout-now', ...head });
+  for (let round = 0; round < 3; round++)
+    schemas.messageSchema.parse({ type: 'timeout-now', ...head });
   if (isAhead) schemas.compileFailoverSchemas();
   const construct = vi.fn(Reflect.construct);
   vi.stubGlobal('Function', new Proxy(Function, { construct }));
   onTestFinished(() => void vi.unstubAllGlobals());
-  for (const message of election) schemas.messageSchema.parse(message);
+  for (const message of [...election, ...election, ...election])
+    schemas.messageSchema.parse(message);
   expect(construct).toHaveBeenCalledTimes(expected);
 });

@@ -3,22 +3,22 @@
  * protects it as it protects the mesh. Its inbound connections come from the content port.
  *
  * Bitswap's server answers wants, but block-server.ts sends the blocks. Of bitswap's client only
- * sending and receiving are used (`network` and `wantList`, public on the class in 3.2.3 but absent
+ * sending and receiving are used (`network` and `wantList`, public on its class but absent
  * from its interface). Its own want list broadcasts to every peer and never cancels, so every peer
  * would send every block.
  */
 import type { Server, Socket } from 'node:net';
 import { yamux } from '@chainsafe/libp2p-yamux';
-import { type BitswapComponents, createBitswap } from '@helia/bitswap';
+import { type BitswapComponents, type BitswapOptions, withBitswap } from '@helia/bitswap';
 import { type Identify, identify } from '@libp2p/identify';
-import type { Connection, Libp2p, Listener, PeerId, Stream } from '@libp2p/interface';
+import type { Libp2p, Listener, PeerId, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { tcp } from '@libp2p/tcp';
 import type { AbstractStream } from '@libp2p/utils';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { CID } from 'multiformats/cid';
-import { assert } from '../../../base/assert.ts';
+import { assert, present } from '../../../base/assert.ts';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
@@ -63,15 +63,12 @@ interface Message {
   blockPresences: Map<string, unknown>;
 }
 
-/** What we use of the class behind createBitswap. */
+/** What we use of the class behind `Bitswap`. */
 interface BitswapInside {
   readonly network: {
     sendMessage(peer: PeerId, message: Message, options?: unknown): Promise<void>;
-    /** Takes a stream of messages; registered when bitswap starts. */
-    _onStream(stream: Pick<AbstractStream, 'onData'>, connection: Connection): void;
   };
   readonly wantList: EventTarget;
-  start(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -132,7 +129,36 @@ function createHost(deps: TransportDeps): Promise<Libp2p<Services>> {
   });
 }
 
-function startBitswap(libp2p: Libp2p, store: ServedBlocks): BitswapInside {
+type Helia = Parameters<typeof withBitswap>[0];
+type Mixin = Parameters<Helia['addMixin']>[0];
+
+/**
+ * The library exports bitswap only as a mixin of a Helia node. The mixin needs just these
+ * components of such a node, and hands it a block broker that holds the started bitswap.
+ */
+async function startWithoutHelia(
+  components: object,
+  options: BitswapOptions,
+): Promise<BitswapInside> {
+  let mixin: Mixin | undefined;
+  let bitswap: BitswapInside | undefined;
+  const node = {
+    ...components,
+    status: 'starting',
+    hasBlockBroker: () => false,
+    addMixin: (added: Mixin) => {
+      mixin = added;
+    },
+    addBlockBroker: (broker: { bitswap?: BitswapInside }) => {
+      bitswap = broker.bitswap;
+    },
+  } as unknown as Helia;
+  withBitswap(node, options);
+  await mixin?.start?.(node);
+  return present(bitswap, "the block broker's bitswap");
+}
+
+async function startBitswap(libp2p: Libp2p, store: ServedBlocks): Promise<BitswapInside> {
   libp2p.dialProtocol = reusingStreams(libp2p.dialProtocol.bind(libp2p));
   const server = createBlockServer({ libp2p, store });
   const components = {
@@ -147,15 +173,14 @@ function startBitswap(libp2p: Libp2p, store: ServedBlocks): BitswapInside {
       return hasher;
     },
   };
-  const made = createBitswap(components as unknown as BitswapComponents, {
+  const made = await startWithoutHelia(components, {
     messageSendTimeout: messageTimeoutMs,
     messageReceiveTimeout: messageTimeoutMs,
     messageSendConcurrency: sendingMax,
     // Bitswap sees short CIDs as block data and would answer every want-have with the block.
     maxSizeReplaceHasWithBlock: 0,
-  }) as unknown as BitswapInside;
+  });
   assert(typeof made.network?.sendMessage === 'function', 'bitswap has a network');
-  assert(typeof made.network._onStream === 'function', 'bitswap takes streams');
   assert(made.wantList instanceof EventTarget, 'bitswap has a want list');
   sendBlocksApart(made, server);
   return made;
@@ -256,18 +281,19 @@ export function reusingStreams(dial: Dial): Dial {
 export async function startBitswapTransport(deps: TransportDeps): Promise<Transport> {
   const { admission } = deps;
   const libp2p = await createHost(deps);
-  const bitswap = startBitswap(libp2p, deps.store);
+  const requests = await createBlockRequests(libp2p, deps.onRequest);
+  await libp2p.start();
+  const bitswap = await startBitswap(libp2p, deps.store);
   /** Keyed by text, because peer ids come from gossip and may be malformed. */
   const linked = new Set<string>();
 
   function listenTo(handlers: HostHandlers): void {
-    const { network } = bitswap;
-    const accept = network._onStream;
-    network._onStream = (stream, connection) => {
+    libp2p.use(bitswapProtocol, (stream, connection, next) => {
       const from = connection.remotePeer.toString();
-      noticeBytes(stream, () => handlers.onBytes(from));
-      accept(stream, connection);
-    };
+      if (stream.direction === 'inbound')
+        noticeBytes(stream as AbstractStream, () => handlers.onBytes(from));
+      next(stream, connection);
+    });
     bitswap.wantList.addEventListener('block', (event) => {
       const { sender, cid, block } = (event as BlockEvent).detail;
       handlers.onBlock(sender.toString(), cid, block);
@@ -292,10 +318,8 @@ export async function startBitswapTransport(deps: TransportDeps): Promise<Transp
     });
   }
 
-  const requests = await createBlockRequests(libp2p, deps.onRequest);
+  // No connection exists before the listener is active.
   listenTo(deps.handlers);
-  await libp2p.start();
-  await bitswap.start();
   const listener = await activate(libp2p.services.listener);
 
   return {

@@ -24,18 +24,6 @@ export interface NetworkHost {
   release(connection: Connection): void;
 }
 
-/**
- * libp2p rewrites the peer's record for each stream, to add its protocol, and ignores the result.
- * Here a stream often carries only one message, and nothing reads the protocols.
- */
-function skipProtocolUpdates({ peerStore }: Libp2p): void {
-  const merge = peerStore.merge.bind(peerStore);
-  peerStore.merge = async (id, data, options) => {
-    const isProtocolUpdate = Object.keys(data).length === 1 && data.protocols !== undefined;
-    return isProtocolUpdate ? (undefined as never) : merge(id, data, options);
-  };
-}
-
 export async function startNetworkHost(dir: string, policy: AddressPolicy): Promise<NetworkHost> {
   /** libp2p's type lacks `lookup`, but the options reach `net.connect` as they are. */
   const dialOpts = { noDelay: true, lookup: policy.lookup };
@@ -50,7 +38,6 @@ export async function startNetworkHost(dir: string, policy: AddressPolicy): Prom
     connectionGater: { denyDialMultiaddr: (address) => !policy.isDialable(`${address}`) },
     services: { identify: identify({ runOnConnectionOpen: false }), ping: ping() },
   });
-  skipProtocolUpdates(libp2p);
   const protectedConnections = new WeakSet<Connection>();
   // Every dial is given its addresses, so a peer's record would only take memory.
   libp2p.addEventListener('peer:disconnect', ({ detail }) => {

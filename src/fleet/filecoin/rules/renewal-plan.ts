@@ -8,8 +8,7 @@ import type { RenewalOrder } from '../../../wire/daemon-message.ts';
 
 /** Where a snapshot comes from, unless a member has a verified copy of it. */
 export type SnapshotOrigin =
-  | { readonly type: 'url' | 'file'; readonly location: string }
-  | { readonly type: 'export' };
+  { readonly type: 'url' | 'file'; readonly location: string } | { readonly type: 'export' };
 
 export interface RenewalPlan {
   readonly startedAt: string;

@@ -16,13 +16,7 @@ const stillEpochsMax = 30;
 const f3LagEpochsMax = 30;
 
 export type RenewalStage =
-  | 'ready'
-  | 'set-aside'
-  | 'import'
-  | 'trial'
-  | 'delete-old'
-  | 'delete-new'
-  | 'put-back';
+  'ready' | 'set-aside' | 'import' | 'trial' | 'delete-old' | 'delete-new' | 'put-back';
 
 /** What the driver reads anew before each step. */
 export interface SwitchFacts {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startAgainBy, watchForEnd } from '../../../../src/cli/commands/agent.ts';
 
 const signals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
-let before: NodeJS.SignalsListener[][];
+let before: unknown[][];
 
 beforeEach(() => {
   before = signals.map((signal) => process.listeners(signal));

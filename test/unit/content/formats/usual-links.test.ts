@@ -1,6 +1,6 @@
 /** The quick reader and writer of dag-pb links, judged against the libraries. */
 import { decode, encode, prepare } from '@ipld/dag-pb';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { UnixFS } from 'ipfs-unixfs';
 import { expect, test } from 'vitest';
 import { linksOf, writtenLinksOf } from '../../../../src/content/formats/dag.ts';
@@ -68,11 +68,11 @@ test('a walk gets the same links or the same error from a changed or cut block',
     { numRuns: 1000 },
   ));
 
-test('it writes every block as they do', () => {
+test('it writes every block as they do', async () => {
   const name = fc.oneof(fc.string({ unit: 'binary', maxLength: 80 }), fc.string());
   const link = fc.tuple(name, fc.constantFrom(...targets), fc.maxSafeNat());
   const links = fc.uniqueArray(link, { selector: ([name]) => name });
-  fc.assert(
+  await fc.assert(
     fc.property(links, fc.uint8Array({ minLength: 1, maxLength: 200 }), (links, Data) => {
       const Links = links.map(([Name, { cid }, Tsize]) => ({ Name, Hash: cid, Tsize }));
       const written = links.map(([name, { cid }, bytes]) => ({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { filText } from '../../../../src/daemons/lotus/lotus-probe.ts';
 
@@ -17,8 +17,8 @@ test.each(['', '1.5', '1e18', '0x10', ' 1', 'FIL'])('%j is no balance', (text) =
   expect(filText(text)).toBeNull();
 });
 
-test('no digit is lost', () => {
-  fc.assert(
+test('no digit is lost', async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 10n ** 40n }), (atto) => {
       const [whole = '', rest = ''] = (filText(String(atto)) ?? '').replace(' FIL', '').split('.');
       expect(BigInt(whole) * 10n ** 18n + BigInt(rest.padEnd(18, '0'))).toBe(atto);

@@ -3,7 +3,7 @@
  * the next waits for the cool-down, a crash loop is probed for ever, a person's stop stays, and no
  * sequence of events breaks the budget or leaves a wanted daemon without a next start.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type {
@@ -480,14 +480,14 @@ test('events of a process that is gone change nothing', () => {
   expect(it.view().state).toBe('starting');
 });
 
-test('whatever happens, starts stay within their budget and a wanted daemon has a next one', () => {
+test('whatever happens, starts stay within their budget and a wanted daemon has a next one', async () => {
   const happening = fc.oneof(
     fc.record({ what: fc.constant('pass' as const), ms: fc.integer({ min: 1, max: 400_000 }) }),
     fc.record({ what: fc.constantFrom('spawn', 'fail', 'exit', 'ready', 'busy') }),
     fc.record({ what: fc.constantFrom('silence', 'pause', 'resume', 'heal-on', 'heal-off') }),
     fc.record({ what: fc.constantFrom('kubo-goes', 'kubo-comes') }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(happening, { maxLength: 120, size: 'max' }), (happenings) => {
       const it = world();
       const automatic: number[] = [];

@@ -1,5 +1,5 @@
 /** Merging gossiped records: whatever order they come in, the newest word of each member stands. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createRecordTable } from '../../../../src/health/rules/record-table.ts';
 
@@ -9,8 +9,8 @@ const record = fc.record({
   beat: fc.integer({ min: 0, max: 5 }),
 });
 
-test('in any order, with repeats, every member ends with its newest record', () => {
-  fc.assert(
+test('in any order, with repeats, every member ends with its newest record', async () => {
+  await fc.assert(
     fc.property(fc.array(record, { maxLength: 40 }), (records) => {
       const book = createRecordTable<{ incarnation: number; beat: number }>();
       book.setMembers(['a', 'b']);

@@ -1,5 +1,5 @@
 /** Scores: each reason alone costs exactly its deduction, and no score ever leaves 0..100. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type DaemonStats, daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import { agentComponent, machineComponent } from '../../../../src/health/rules/machine-score.ts';
@@ -181,8 +181,8 @@ describe('the score of a node', () => {
     critical: fc.boolean(),
   });
 
-  test('is a whole number from 0 to 100, whatever is wrong', () => {
-    fc.assert(
+  test('is a whole number from 0 to 100, whatever is wrong', async () => {
+    await fc.assert(
       fc.property(fc.array(component, { maxLength: 10 }), (list) => {
         const components = list.map(({ name, found, weight, critical }) =>
           componentOf(
@@ -198,8 +198,8 @@ describe('the score of a node', () => {
     );
   });
 
-  test('never rises by one more reason', () => {
-    fc.assert(
+  test('never rises by one more reason', async () => {
+    await fc.assert(
       fc.property(component, component, fc.constantFrom(...codes), (a, b, more) => {
         const make = (one: typeof a, found: ReasonCode[]) =>
           componentOf(

@@ -165,7 +165,7 @@ test('what still comes after the answer to an upload is read for a minute, no lo
   const type = 'Content-Type: application/octet-stream';
   const post = 'POST /v1/content?name=a HTTP/1.1';
   const answer = ask(at, `${head(post, auth, type, 'Content-Length: 9')}{`);
-  const turn = (): Promise<void> => new Promise(setImmediate);
+  const turn = () => new Promise(setImmediate);
   while (begun.mock.calls.length === 0) await turn();
   vi.advanceTimersByTime(60_000);
   refuse();

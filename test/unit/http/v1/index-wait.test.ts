@@ -15,7 +15,7 @@ const path = '/v1/index/embeddings/k';
 const how = { idempotency: null, timeoutMs: 1000 };
 const at = { index: 'embeddings', expectedVersion: null } as const;
 const putOf = (key: string): Command => ({ type: 'index.put', ...at, key, value: {} });
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = () => new Promise(setImmediate);
 
 function setUp() {
   const { agent, port } = portOf();

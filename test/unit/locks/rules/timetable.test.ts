@@ -1,12 +1,12 @@
 /** When a holder renews. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { renewalPauseMs, timetableOf } from '../../../../src/locks/rules/timetable.ts';
 import { lockTtlMsMax, lockTtlMsMin } from '../../../../src/wire/lock.ts';
 
-test('whatever the wall clock says, a renewal comes in the second half of its period', () => {
+test('whatever the wall clock says, a renewal comes in the second half of its period', async () => {
   const ttls = fc.integer({ min: lockTtlMsMin, max: lockTtlMsMax });
-  fc.assert(
+  await fc.assert(
     fc.property(ttls, fc.nat(120_000), fc.maxSafeNat(), (ttlMs, passedMs, wallMs) => {
       const { renewMs } = timetableOf(ttlMs);
       const atMs = passedMs + renewalPauseMs(ttlMs, passedMs, wallMs);

@@ -189,7 +189,7 @@ describe('the first bytes of a connection', () => {
     sockets.push(socket);
     const got: Buffer[] = [];
     let closed = false;
-    socket.on('data', (bytes) => got.push(bytes));
+    socket.on('data', (bytes: Buffer) => got.push(bytes));
     socket.on('error', () => undefined);
     socket.on('close', () => {
       closed = true;
@@ -230,7 +230,7 @@ describe('the first bytes of a connection', () => {
     const socket = connect(Number(/tcp\/(\d+)/.exec(address)?.[1]), '127.0.0.1');
     sockets.push(socket);
     const got: Buffer[] = [];
-    socket.on('data', (bytes) => got.push(bytes));
+    socket.on('data', (bytes: Buffer) => got.push(bytes));
     const nonce = Buffer.alloc(24, 7);
     const wish = Buffer.concat([words, Buffer.from('\x07/noise\n', 'latin1')]);
     socket.write(Buffer.concat([nonce, under(a, nonce, wish)]));

@@ -1,5 +1,5 @@
 /** Listings are the same wherever the rows are stored. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createPackLoader, createPackReader } from '../../../../src/search/packs/pack-reader.ts';
 import { createCatalogFile, file } from '../../../search-conformance/fixture.ts';
@@ -29,7 +29,7 @@ test('pages of any prefix and size have each row once and in order', async () =>
     .tuple(fc.constantFrom(...keys), fc.nat(45))
     .map(([key, n]) => key.slice(0, n));
   await fc.assert(
-    fc.asyncProperty(prefixes, fc.integer({ min: 1, max: 45 }), async (prefix, limit) => {
+    fc.property(prefixes, fc.integer({ min: 1, max: 45 }), async (prefix, limit) => {
       const listed: string[] = [];
       let after: string | null = null;
       do {

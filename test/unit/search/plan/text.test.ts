@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { chunksOf, cut, estimateTokens } from '../../../../src/search/plan/chunks.ts';
 import { linkTarget } from '../../../../src/search/plan/links.ts';
 import { indexedTermsOf, searchable, wordsOf } from '../../../../src/search/plan/words.ts';
 
-test('pieces keep every word, fit the limit and never split a character', () => {
-  fc.assert(
+test('pieces keep every word, fit the limit and never split a character', async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom('a', ' ', '\n', '. ', '😀'), maxLength: 300 }),
       (text) => {
@@ -31,11 +31,11 @@ test('chunks of dense text keep all of it, within the limit of tokens', () => {
   }
 });
 
-test('a text is indexed with the terms that a query finds in it', () => {
+test('a text is indexed with the terms that a query finds in it', async () => {
   const ascii = ['a', 'B', 'Cats', 'running', '7', '_', ' ', '-\n', 'x'.repeat(200)];
   const others = ['é', '東', 'ก็', '½', '\u00ad', '\u0640', '\u0301', '٣'];
   const textOf = (units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(textOf(ascii), textOf([...ascii, ...others])), (text) => {
       const words = wordsOf(searchable(text));
       expect(indexedTermsOf(text)).toEqual({

@@ -54,7 +54,7 @@ test('a peer that is no member gets no block', async () => {
   const peer = await scriptedPeer();
   const { socket, closed } = await peer.dial(node);
   const received: Buffer[] = [];
-  socket.on('data', (chunk) => received.push(chunk)).resume();
+  socket.on('data', (chunk: Buffer) => received.push(chunk)).resume();
   socket.write(frame(frameTypes.wants, encodeEntries([{ code: 1, cid: rawBlock('secret').cid }])));
   await closed;
   expect(received).toEqual([]);
