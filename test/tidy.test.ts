@@ -241,7 +241,7 @@ test('no files import each other in a circle, outside consensus/', () => {
       .map((source) => [source.path, targetsOf(source)]),
   );
   // Files that import nothing that is left, or that nothing imports, are in no circle.
-  for (let size = 0; size !== waiting.size; ) {
+  for (let size = 0; size !== waiting.size;) {
     size = waiting.size;
     const imported = new Set([...waiting.values()].flat());
     for (const [path, targets] of waiting)

@@ -47,7 +47,7 @@ async function takeTurn({ load, pids }, seconds) {
 }
 
 async function warm(system, wanted) {
-  for (let done = 0; done < wanted; ) done += (await takeTurn(system, 1)).writes;
+  for (let done = 0; done < wanted;) done += (await takeTurn(system, 1)).writes;
 }
 
 /** The figures of each system, from turns in alternating order. The last system is etcd. */

@@ -118,7 +118,7 @@ function listing(count) {
 
   async function list(s3) {
     let keys = 0;
-    for (let token = ''; token !== undefined; ) {
+    for (let token = ''; token !== undefined;) {
       const from = token && `continuation-token=${encodeURIComponent(token)}&`;
       const page = await s3(`GET /many?${from}list-type=2`);
       keys += Number(xmlTexts(page, 'KeyCount'));

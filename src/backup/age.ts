@@ -104,7 +104,7 @@ export async function createEncryptor(
   emit(head);
   return {
     write(plain) {
-      for (let at = 0; at < plain.length; ) {
+      for (let at = 0; at < plain.length;) {
         // A full chunk waits until it is known not to be the last.
         if (filled === chunkBytes) seal(waiting, false);
         const piece = plain.subarray(at, at + chunkBytes - filled);
@@ -167,7 +167,7 @@ export async function* sealedChunks(source: Bytes, skipBytes = 0): AsyncGenerato
   let filled = 0;
   let skip = skipBytes;
   for await (const bytes of source) {
-    for (let at = skip; at < bytes.length; ) {
+    for (let at = skip; at < bytes.length;) {
       const piece = bytes.subarray(at, at + sealedChunkBytes - filled);
       at += piece.length;
       filled += piece.length;

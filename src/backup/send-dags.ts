@@ -202,7 +202,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
 
   async function nextBatch(): Promise<Node[]> {
     const batch: Node[] = [];
-    for (let bytes = 0; batch.length < batchLimits.blocks && bytes < batchLimits.bytes; ) {
+    for (let bytes = 0; batch.length < batchLimits.blocks && bytes < batchLimits.bytes;) {
       const node = await nextNode();
       if (node === undefined) break;
       if (node.pin.misses >= missesMax) await finish(node, node.gap ?? 'unread');

@@ -94,7 +94,7 @@ export function* dumpState(db: DatabaseSync, tables: Tables, meta: Meta): Genera
     let chunk = Buffer.allocUnsafe(chunkBytesMax);
     let used = 0;
     for (const frame of frames(tables, meta)) {
-      for (let at = 0; at < frame.length; ) {
+      for (let at = 0; at < frame.length;) {
         const size = Math.min(frame.length - at, chunkBytesMax - used);
         chunk.set(frame.subarray(at, at + size), used);
         at += size;

@@ -91,7 +91,7 @@ export const uploadsPartBytes = defineQuery(
 
 /** Each upload that has rows of this kind, once. It reads one key for each. */
 function* placesIn(db: DatabaseSync, kind: RowKind<object>): Generator<UploadPlace> {
-  for (let after: string | null = null; ; ) {
+  for (let after: string | null = null; ;) {
     const [key]: string[] = indexKeys(db, { ...kind.range, after, limit: 1 }).keys;
     if (key === undefined) return;
     const place = placeOfRow(kind.idOf(key));

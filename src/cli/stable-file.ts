@@ -42,7 +42,7 @@ const isSame = (a: BigIntStats, b: BigIntStats): boolean =>
   a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs;
 
 async function* chunksOf(file: FileHandle, expected: number, bytesMax: number) {
-  for (let at = 0; at < bytesMax; ) {
+  for (let at = 0; at < bytesMax;) {
     const length = Math.min(
       chunkBytes,
       (at < expected ? Math.min(expected, bytesMax) : bytesMax) - at,

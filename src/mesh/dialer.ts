@@ -73,7 +73,7 @@ export async function dialAddress(host: Host, address: string, timeoutMs: Ms): P
     throw new AgentError('bad-request', `not a multiaddr: ${address}`, { cause });
   }
   const patience = AbortSignal.timeout(timeoutMs);
-  for (let silences = 0; ; ) {
+  for (let silences = 0; ;) {
     const givenUp = AbortSignal.timeout(addressDialTimeoutMs);
     try {
       const connection = await host.dial(target, { signal: patience });

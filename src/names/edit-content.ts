@@ -73,7 +73,7 @@ export interface StagingStore {
 async function readHead(file: AsyncIterable<Uint8Array>, bytesMax: number) {
   const reader = file[Symbol.asyncIterator]();
   const head: Uint8Array[] = [];
-  for (let bytes = 0; bytes <= bytesMax; ) {
+  for (let bytes = 0; bytes <= bytesMax;) {
     const { done, value } = await reader.next();
     if (done) return { head, rest: null };
     head.push(value);

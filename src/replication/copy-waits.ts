@@ -106,7 +106,7 @@ export function createCopyWaits(
 
   async function run(): Promise<void> {
     isRunning = true;
-    for (let idleMs = 0; waits.size > 0; ) {
+    for (let idleMs = 0; waits.size > 0;) {
       await sleep(Math.max(apartMsMin, idleMs), undefined, { ref: false });
       const nowMs = performance.now();
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);

@@ -57,7 +57,7 @@ function removeRows(deps: S3Deps, place: UploadPlace): Promise<boolean> {
 }
 
 export async function endUpload(deps: S3Deps, place: UploadPlace): Promise<void> {
-  for (let hasMore = true; hasMore; ) hasMore = await removeRows(deps, place);
+  for (let hasMore = true; hasMore;) hasMore = await removeRows(deps, place);
 }
 
 export async function endAbandonedUploads(deps: S3Deps): Promise<void> {

@@ -65,7 +65,7 @@ export function openStoredResults(catalogPath: string, readPack: ReadPack): Stor
        ORDER BY key LIMIT ${limit}`,
     );
     const prefix = keyOf(kind, '');
-    for (let after: string | undefined = prefix; after !== undefined; ) {
+    for (let after: string | undefined = prefix; after !== undefined;) {
       const rows = page.all(indexingKinds[kind], after, above(prefix)) as {
         key: string;
         version: LogIndex;

@@ -84,7 +84,7 @@ export function packResults(results: readonly AppliedResult[]): Uint8Array {
 export function unpackResults(packed: Uint8Array, firstIndex: LogIndex): AppliedResult[] {
   const bytes = Buffer.from(packed.buffer, packed.byteOffset, packed.byteLength);
   const results: AppliedResult[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUInt32LE(at);
     const result = bytes.subarray(at + 4, at + 4 + length);
     results.push({ index: firstIndex + results.length, result });

@@ -165,7 +165,7 @@ function readRecord(bytes: Buffer, offset: number, end: number): LogRecord | nul
 /** Estimates the number of entries between two offsets whose batch head is lost. */
 export function countEntries(bytes: Buffer, from: number, end: number): number {
   let count = 0;
-  for (let at = from; at + recordHeadBytes <= end; ) {
+  for (let at = from; at + recordHeadBytes <= end;) {
     const type = bytes[at + 8] as number;
     if (type < typeEntry || type > typeInstall) break;
     if (type === typeEntry) count++;

@@ -145,7 +145,7 @@ export function readSnapshot<T>(
 
 /** Checks chunk lengths: the hash proves that the file is unchanged, not that it is well-formed. */
 function* chunksOf(path: string, file: number, end: number): Iterable<Uint8Array> {
-  for (let at = headBytes; at < end; ) {
+  for (let at = headBytes; at < end;) {
     const remaining = end - at - 4;
     const length = remaining < 0 ? 0 : readAt(file, at, 4).readUInt32LE(0);
     if (length > Math.min(remaining, blockBytes))

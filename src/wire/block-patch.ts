@@ -42,7 +42,7 @@ export function patchOf(baseBytes: Uint8Array, blockBytes: Uint8Array): Patch | 
   let baseAt = 0;
   let written = 0;
   let newBytes = 0;
-  for (let at = 0; at + probeBytes <= block.length; ) {
+  for (let at = 0; at + probeBytes <= block.length;) {
     const probe = block.subarray(at, at + probeBytes);
     const skipped = base.subarray(baseAt, baseAt + searchBytesMax).indexOf(probe);
     if (skipped < 0) {

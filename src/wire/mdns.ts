@@ -64,7 +64,7 @@ export function encodeMdns(word: MdnsMessage, key: string, salt: Uint8Array): Ui
 /** The strings of a TXT record as one, without one that is not whole. */
 function joined(strings: Buffer): Buffer {
   const parts: Buffer[] = [];
-  for (let at = 0; at < strings.length; ) {
+  for (let at = 0; at < strings.length;) {
     const end = at + 1 + (strings[at] ?? 0);
     if (end <= strings.length) parts.push(strings.subarray(at + 1, end));
     at = end;

@@ -127,7 +127,7 @@ export function* parseXmlInSteps(body: Buffer, malformed: Malformed): Generator<
 
 /** Returns the root element. It blocks the event loop until the whole document is parsed. */
 export function parseXml(body: Buffer, malformed: Malformed): XmlElement {
-  for (const steps = parseXmlInSteps(body, malformed); ; ) {
+  for (const steps = parseXmlInSteps(body, malformed); ;) {
     const step = steps.next();
     if (step.done) return step.value;
   }

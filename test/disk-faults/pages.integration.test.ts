@@ -74,7 +74,7 @@ function blocksIn(path: string, { start, end }: Range): Set<string> {
 
 /** Keeps the loose roots that the catalog wants, and collects, as the holder does. */
 async function collect(engine: ContentEngine): Promise<void> {
-  for (let after: number | null = 0; after !== null; ) {
+  for (let after: number | null = 0; after !== null;) {
     const page = await engine.looseRoots(after);
     for (const cid of page.cids) if (roots.includes(cid)) engine.pin(cid);
     after = page.next;

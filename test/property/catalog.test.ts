@@ -168,7 +168,7 @@ test('replicas agree, however entries are batched, reopened, dumped and restored
       db.exec('PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF');
       let two = openCatalog(db, small);
       const answers: typeof results = [];
-      for (let at = 0; at < log.length; ) {
+      for (let at = 0; at < log.length;) {
         const size = 1 + prng.int(30);
         answers.push(...two.apply(log.slice(at, at + size)));
         at += size;

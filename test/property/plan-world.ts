@@ -84,7 +84,7 @@ export function createPlanWorld(
 
   const pins = (): PinRecord[] => {
     const all: PinRecord[] = [];
-    for (let after: string | null = null; ; ) {
+    for (let after: string | null = null; ;) {
       const page = queries['pins.list'](db, { after, limit: 7 }) as {
         pins: PinRecord[];
         next: string | null;

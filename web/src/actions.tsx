@@ -98,7 +98,7 @@ export async function act(
   change: (fields: Fields) => Promise<string>,
 ): Promise<void> {
   let fields = question === null ? {} : await ask(question);
-  for (let refusal: string | null = null; fields !== null && (await hasToken(refusal)); )
+  for (let refusal: string | null = null; fields !== null && (await hasToken(refusal));)
     try {
       tell(await change(fields));
       break;

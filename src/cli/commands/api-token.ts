@@ -99,7 +99,7 @@ async function audit({ client: several, options, print }: Context): Promise<void
     by === undefined || by === token.id || by === token.name;
   let entries: AuditEntry[] = [];
   let next = after ?? 0;
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const page = await client.listAuditEntries({ after: next, limit: pageLimit, node });
     entries.push(...page.entries.filter(isWanted));
     entries = entries.slice(Math.max(0, entries.length - kept));

@@ -156,7 +156,7 @@ async function followOutput(context: Context, from: DaemonLogs): Promise<void> {
       io.out(json ? `${JSON.stringify({ line })}\n` : `${printable(line)}\n`);
   };
   show(from);
-  for (let { cursor } = from; ; ) {
+  for (let { cursor } = from; ;) {
     await wait(followEveryMs);
     const next = await client.getDaemonLogs({ ...targetOf(context), after: cursor, lines: 1000 });
     show(next);

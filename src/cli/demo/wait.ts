@@ -72,7 +72,7 @@ export async function votersKnownTo(leader: LocalNode): Promise<string[] | null>
  */
 async function changing(node: LocalNode): Promise<boolean | null> {
   let isJoint = false;
-  for (let after = 0, more = true; more; ) {
+  for (let after = 0, more = true; more;) {
     const query = { after, limit: 1000 };
     const page = await asked(() => node.client().listEvents(query));
     if (page === null) return null;

@@ -177,7 +177,7 @@ export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace
   async function* pagesOf(folder: FolderNode): AsyncGenerator<readonly CompactEntry[]> {
     yield folder.entries;
     const seen = new Set<WalkKey>();
-    for (let level = folder.shards; level.length > 0; ) {
+    for (let level = folder.shards; level.length > 0;) {
       const below: WalkKey[] = [];
       let at = 0;
       for await (const nodes of shardsOf(level)) {

@@ -214,7 +214,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   }
 
   function* partsOf(parent: NodeId): Generator<StoredNode> {
-    for (let after: number | undefined = -1; after !== undefined; ) {
+    for (let after: number | undefined = -1; after !== undefined;) {
       const rows = q.parts.all(parent, after) as unknown as (StoredNode & { seq: number })[];
       yield* rows;
       after = rows.length < rowsAtOnce ? undefined : rows.at(-1)?.seq;

@@ -56,7 +56,7 @@ export function createDatabaseCheck(
   async function checkUntilUndoubted(): Promise<void> {
     // The caller may be inside a transaction, or about to report more damage.
     await new Promise(setImmediate);
-    for (let seen = -1; seen !== doubts; ) {
+    for (let seen = -1; seen !== doubts;) {
       if (isClosed) throw onDefect('it is closed');
       seen = doubts;
       validUntilMs = -Infinity;

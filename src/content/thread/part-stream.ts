@@ -181,7 +181,7 @@ export function createChunker(): (source: AsyncIterable<Uint8Array>) => AsyncGen
   return async function* chunks(source) {
     let filled = 0;
     for await (const chunk of source) {
-      for (let taken = 0; taken < chunk.length; ) {
+      for (let taken = 0; taken < chunk.length;) {
         const piece = chunk.subarray(taken, taken + partBytesMax - filled);
         buffer = withRoom(buffer, filled + piece.length);
         buffer.set(piece, filled);

@@ -69,7 +69,7 @@ export function createSendLimit(): SendLimit {
     }),
     turnsFor: (host, bytes) =>
       oneAtATime(async () => {
-        for (let left = bytes; left > 0 && isLimited(host); ) {
+        for (let left = bytes; left > 0 && isLimited(host);) {
           const slice = Math.min(left, sliceBytes(host));
           left -= slice;
           await turn(slice);

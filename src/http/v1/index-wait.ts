@@ -57,7 +57,7 @@ export function createIndexWait(agent: Pick<Agent, 'freshness'>) {
     waiters += 1;
     try {
       const endMs = performance.now() + waitMs;
-      for (let last = first; ; ) {
+      for (let last = first; ;) {
         const goesOn = await hasMoved(last.fresh.appliedIndex, endMs, caller);
         last = await read();
         if (!goesOn || isNews(last, unlessVersion)) return last;

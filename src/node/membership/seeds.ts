@@ -56,7 +56,7 @@ export async function dialSeeds(deps: SeedsDeps): Promise<void> {
 
 /** Returns when no leader was known for longer than elections take. */
 async function leaderless({ leadership, signal }: SeedsDeps): Promise<void> {
-  for (let checks = 0; checks < leaderlessChecks && !signal.aborted; ) {
+  for (let checks = 0; checks < leaderlessChecks && !signal.aborted;) {
     await pause(dialEveryMs, signal);
     checks = leadership.view().leader === null ? checks + 1 : 0;
   }

@@ -46,7 +46,7 @@ export function pulseFileIn(dir: string): PulseFile {
       try {
         // Random bytes, which a file system can't compress. A short write is continued.
         const bytes = randomBytes(pulseBytes);
-        for (let at = 0; at < pulseBytes; )
+        for (let at = 0; at < pulseBytes;)
           at += (await handle.write(bytes, at, pulseBytes - at, at)).bytesWritten;
         await handle.datasync();
       } finally {

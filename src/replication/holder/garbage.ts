@@ -42,7 +42,7 @@ export function createGarbage(context: HolderContext, leases: Pick<Leases, 'adop
 
   /** Pins the loose blocks that are the root of a pin whose other copies are not proved yet. */
   function* keepParts(): Procedure {
-    for (let after: number | null = 0; after !== null; ) {
+    for (let after: number | null = 0; after !== null;) {
       const page: { cids: readonly CidText[]; next: number | null } = yield* runtime.call(
         'store.looseRoots',
         { after },
@@ -95,7 +95,7 @@ export function createGarbage(context: HolderContext, leases: Pick<Leases, 'adop
   }
 
   function* loop(): Procedure {
-    for (let delayMs: Ms | null = collectAfterMs; ; ) {
+    for (let delayMs: Ms | null = collectAfterMs; ;) {
       if (delayMs === null) yield* wanted.wait(collectEveryMs);
       yield* demanded.wait(delayMs ?? collectAfterMs);
       wanted.clear();

@@ -140,7 +140,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
   }
 
   function* sendCopies(leader: PeerId): Procedure<boolean> {
-    for (let after: CidText | null = null; ; ) {
+    for (let after: CidText | null = null; ;) {
       const range = { after, limit: limits.report };
       const pins: readonly CopyStatus[] = yield* runtime.call('store.pins', range);
       const more = pins.length === limits.report;

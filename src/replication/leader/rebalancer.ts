@@ -299,7 +299,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   }
 
   function* loop(): Procedure {
-    for (let idleMs = periodMs; ; ) {
+    for (let idleMs = periodMs; ;) {
       yield* runtime.sleep(idleMs);
       const begunMs = runtime.nowMs();
       const outcome = yield* attempt(look());

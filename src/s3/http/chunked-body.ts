@@ -84,7 +84,7 @@ export async function* decodeChunks(
 ): AsyncGenerator<Uint8Array> {
   const reader = createReader(source);
   let previous = signing?.seed ?? '';
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const head = (await reader.line()) ?? '';
     const [, size, signature = ''] =
       /^([0-9a-f]{1,16})(?:;chunk-signature=(\w+))?$/i.exec(head) ?? [];

@@ -50,7 +50,7 @@ function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<S
        AND version IS NOT (SELECT version FROM index_rows WHERE type = ?1 AND key = here.key)`,
   );
   for (const [type, start, end] of searchedRanges(hasFiles)) {
-    for (let after = start; after !== end; ) {
+    for (let after = start; after !== end;) {
       const last = String(pageEnd.get(type, after, end)?.key ?? end);
       yield differing.all(type, after, last).map(({ key }) => [type, String(key)]);
       after = last;

@@ -55,7 +55,7 @@ export function createBulk({ send, probe, failure }: BulkDeps): Bulk {
   async function write(writes: readonly BulkWrite[], version: LogIndex): Promise<void> {
     const texts = writes.map((one) => linesOf(one, version));
     const sizes = texts.map((text) => Buffer.byteLength(text));
-    for (let start = 0; start < writes.length; ) {
+    for (let start = 0; start < writes.length;) {
       let end = start + 1;
       let bytes = sizes[start] ?? 0;
       while (bytes + (sizes[end] ?? Infinity) < bytesMax) bytes += sizes[end++] ?? 0;

@@ -68,7 +68,7 @@ export function createRemoteFileLists(
     };
     const asked = pattern === null ? fields : ([...fields, 'body'] as const);
     let found: Found<string>[] = [];
-    for (let from = 0; from < sectionsMax && found.length < filesMax; ) {
+    for (let from = 0; from < sectionsMax && found.length < filesMax;) {
       const size = Math.min(Math.max(filesMax, from), sectionsMax - from);
       // The frequencies of all shards count, so a file's score does not depend on its shard.
       const { hits } = await index.search(asked, { ...body, from, size }, 'dfs_query_then_fetch');

@@ -113,7 +113,7 @@ export function createIndexApi(client: Client, settings: IndexSettings, stop: Ab
   });
 
   async function* scan<Field extends keyof Document>(fields: readonly Field[], body: Dsl) {
-    for (let after: readonly string[] | undefined; ; ) {
+    for (let after: readonly string[] | undefined; ;) {
       const { hits }: SearchAnswer<Field> = await search(fields, {
         sort: ['id'],
         size: pageHits,

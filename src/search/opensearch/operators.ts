@@ -45,7 +45,7 @@ async function allFilesWith(index: IndexApi, requirement: Requirement, filters: 
 
 async function filesWith(index: IndexApi, requirement: Requirement, files: readonly string[]) {
   const open = new Set(files);
-  for (let after: string | undefined = ''; after !== undefined && open.size > 0; ) {
+  for (let after: string | undefined = ''; after !== undefined && open.size > 0;) {
     const query = queryOf(requirement, [{ terms: { file: [...open] } }]);
     const page: Dsl = { query, size: pageSections, sort: ['id'], search_after: [after] };
     const { hits } = await index.search<'file' | 'body'>(fieldsFor(requirement), page);

@@ -29,7 +29,7 @@ function endOf(text: string, start: number, charactersMax: number): number {
 /** The pieces in order, without those that hold only white space. */
 export function cut(text: string, charactersMax: number): Piece[] {
   const pieces: Piece[] = [];
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const end = endOf(text, start, charactersMax);
     const piece = text.slice(start, end);
     if (/\S/.test(piece)) pieces.push({ start, text: piece });

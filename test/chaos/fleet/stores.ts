@@ -21,7 +21,7 @@ async function textOf(what: string, asking: Promise<Answer>): Promise<string> {
 
 export async function catalogOf(fleet: Fleet, node: ChaosNode): Promise<Set<string>> {
   const cids = new Set<string>();
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const asking = fleet.agent(node, 'GET', `/v1/pins?limit=500${after}`);
     const page = JSON.parse(await textOf(`the agent of ${node.name}`, asking)) as PinsPage;
     for (const { cid } of page.pins) cids.add(cid);

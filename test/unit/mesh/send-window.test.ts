@@ -10,7 +10,7 @@ function run(bytesPerMs: number, delayMs: number, chunks: number) {
   let nowMs = 0;
   let lineFreeMs = 0;
   let queuedMsMax = 0;
-  for (let sent = 0; sent < chunks; ) {
+  for (let sent = 0; sent < chunks;) {
     if (window.bytesInFlight + chunkBytes <= window.bytesAllowed(nowMs)) {
       window.sent(chunkBytes, nowMs);
       lineFreeMs = Math.max(lineFreeMs, nowMs) + chunkBytes / bytesPerMs;

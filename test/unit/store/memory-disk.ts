@@ -41,7 +41,7 @@ function remains(bytes: Buffer, change: FileChange, prng: Prng): Buffer {
   if (luck === 0) return bytes;
   if (luck === 1 || change.type === 'truncate') return changed(bytes, change);
   let out = bytes;
-  for (let at = 0; at < change.bytes.length; ) {
+  for (let at = 0; at < change.bytes.length;) {
     const next = Math.min(change.bytes.length, at + sectorBytes - ((change.at + at) % sectorBytes));
     const sector = { ...change, at: change.at + at, bytes: change.bytes.subarray(at, next) };
     if (prng.chance(0.5)) out = changed(out, sector);

@@ -21,7 +21,7 @@ describe('frames', () => {
       const stream = encodeFrames(frames);
       const decoder = createFrameDecoder();
       const out: Uint8Array[] = [];
-      for (let at = 0; at < stream.length; ) {
+      for (let at = 0; at < stream.length;) {
         const next = at + prng.int(40) + 1;
         out.push(...decoder.push(stream.subarray(at, next)));
         at = next;

@@ -26,7 +26,7 @@ export function encodeInfo(info: ObjectInfo): Uint8Array[] {
 
 /** The bytes of the extra field, or null. The data must be valid protobuf. */
 function infoFieldOf(data: Uint8Array): Uint8Array | null {
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const [tag, tagBytes] = varint.decode(data, at);
     const hasLength = (tag & 7) === wireTypes.bytes;
     if (!hasLength && (tag & 7) !== wireTypes.varint) return null;

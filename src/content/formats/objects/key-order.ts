@@ -165,7 +165,7 @@ export function createKeyOrder(windowMax = folderEntriesMax): KeyOrder {
 
   return {
     async *pagesFrom(reader, folder, first, pageEntries) {
-      for (let from = first; ; ) {
+      for (let from = first; ;) {
         const { entries, isLast } = keptFor(folder, from) ?? (await read(reader, folder, from));
         for (let at = placeOf(entries, from); at < entries.length; at += pageEntries)
           yield entries.slice(at, at + pageEntries);

@@ -118,7 +118,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     let groupEntries = groupEntriesMin;
     for await (const page of order.pagesFrom(reader, folder, from, pageEntries)) {
       const fitting = page.filter(fits);
-      for (let at = 0; at < fitting.length; ) {
+      for (let at = 0; at < fitting.length;) {
         const children = await childrenOf(fitting.slice(at, at + groupEntries));
         at += groupEntries;
         const entersFolder = query.delimiter !== '/' && children.some(isFolder);
@@ -200,7 +200,7 @@ async function* itemsOf(deps: ListingDeps, root: CID, query: ObjectQuery): Items
   const itemsAfter = createWalk(deps, query);
   if (delimiter === '' || delimiter === '/') return yield* itemsAfter(root, query.after);
   // With another delimiter, the walk begins again behind each common prefix.
-  for (let after: string | null = query.after; after !== null; ) {
+  for (let after: string | null = query.after; after !== null;) {
     const items = oneByOne(itemsAfter(root, after)) as AsyncGenerator<ListedObject>;
     after = null;
     for await (const object of items) {

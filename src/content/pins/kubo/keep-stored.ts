@@ -53,7 +53,7 @@ export async function keepStored(deps: KeepDeps, trace: DagTrace, base: CID | nu
   }
 
   async function watch(): Promise<void> {
-    for (let waitMs = checkEveryMs; !signal.aborted; ) {
+    for (let waitMs = checkEveryMs; !signal.aborted;) {
       const before = steps;
       await pause(waitMs, signal);
       if (steps !== before) continue;

@@ -84,7 +84,7 @@ async function readWhole(fd: number, bytes: number, allocate?: Allocate): Promis
 function writeTemporary(path: string, bytes: Uint8Array): number {
   const fd = openSync(path, 'wx', 0o600);
   try {
-    for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done);
+    for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done);
     return fd;
   } catch (thrown) {
     closeSync(fd);

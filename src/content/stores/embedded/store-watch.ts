@@ -96,7 +96,7 @@ export function matchBlocks(
   const links = createBlockLinks(db);
   const places = new Map<BlockKey, string>();
   let count = 0;
-  for (let after: number | undefined = 0; after !== undefined; ) {
+  for (let after: number | undefined = 0; after !== undefined;) {
     const rows = page.all(after) as { id: number; key: BlockKey; bytes: number }[];
     db.together(() => {
       for (const { id, key, bytes } of rows) {

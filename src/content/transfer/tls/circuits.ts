@@ -54,7 +54,7 @@ interface Circuit {
 /** Copies one direction of a circuit, a slice at a time, until a socket ends. */
 async function pass(source: TLSSocket, target: TLSSocket, throttle: Throttle): Promise<void> {
   for await (const chunk of source as AsyncIterable<Buffer>)
-    for (let rest = chunk; rest.length > 0; ) {
+    for (let rest = chunk; rest.length > 0;) {
       const slice = rest.subarray(0, Math.min(rest.length, throttle.sliceBytes()));
       rest = rest.subarray(slice.length);
       await throttle.turn(slice.length);

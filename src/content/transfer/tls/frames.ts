@@ -102,7 +102,7 @@ export function decodeNumbered(body: Buffer): { readonly number: number; readonl
 }
 
 export function* decodeEntries(body: Buffer): Generator<Entry> {
-  for (let rest = body; rest.length > 0; ) {
+  for (let rest = body; rest.length > 0;) {
     const entry = decodeEntry(rest);
     yield entry;
     rest = entry.rest;
@@ -145,7 +145,7 @@ export function createFrameReader(): FrameReader {
 
   function push(chunk: Buffer): Frame[] {
     const frames: Frame[] = [];
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(body ?? head, filled, at);
       filled += copied;
       at += copied;

@@ -119,7 +119,7 @@ export function readPageText(pdfium: Pdfium, page: Handle): PageText {
     isGuessed: (index) => pdfium.FPDFText_IsGenerated(text, index) === 1,
     angleAt: (index) => pdfium.FPDFText_GetCharAngle(text, index),
   };
-  for (let start = 0; start < count; ) {
+  for (let start = 0; start < count;) {
     const lineEnd = all.indexOf('\n', start);
     const end = lineEnd < 0 ? count : lineEnd;
     joinSpacedLetters(characters, start, end);

@@ -28,7 +28,7 @@ export async function startArchive(first: ArchivedFile) {
 
   function* partsOf(served: ArchivedFile, from: number, to: number): Generator<Buffer> {
     const { head, padding = head } = served;
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const rest =
         at < head.length
           ? head.subarray(at)

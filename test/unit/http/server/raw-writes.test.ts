@@ -56,7 +56,7 @@ interface Answer {
 /** Takes whole answers from the start of `text`, with Content-Length only. */
 function answersIn(text: string): Answer[] {
   const answers: Answer[] = [];
-  for (let rest = text; ; ) {
+  for (let rest = text; ;) {
     const end = rest.indexOf('\r\n\r\n');
     if (end < 0) return answers;
     const [line = '', ...lines] = rest.slice(0, end).split('\r\n');

@@ -21,7 +21,7 @@ function listedIn(
 
 async function allPages(tree: ReturnType<typeof createBucketTree>, query: ObjectQuery) {
   const items: string[] = [];
-  for (let after: string | null = query.after; after !== null; ) {
+  for (let after: string | null = query.after; after !== null;) {
     const { objects, prefixes, next } = await tree.list({ ...query, after });
     const page = [...objects.map(({ key }) => key), ...prefixes].sort(byBytes);
     if (next !== null) expect(page).toHaveLength(query.limit);
