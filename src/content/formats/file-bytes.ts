@@ -41,7 +41,8 @@ interface Part {
 
 type Load = (cid: CID) => Promise<UnixFSEntry>;
 
-export const sizeOf = (entry: UnixFSEntry): number => ('size' in entry ? Number(entry.size) : 0);
+export const sizeOf = (entry: UnixFSEntry): number =>
+  entry.type === 'directory' || entry.type === 'object' ? 0 : Number(entry.size);
 
 function malformed(cid: CID, why: string): AgentError {
   return new AgentError('bad-request', `block ${cidText(cid)} is not valid UnixFS: ${why}`);

@@ -40,11 +40,10 @@ const connectionsMax = 2 * membersMax; // a root lookup asks every member
 const inboundPerSecondMax = 1000; // agents behind one address are not an attack
 const inboundPendingMax = 1024; // total; handshake-limiter.ts limits each address
 const messageTimeoutMs = 60_000;
-/**
- * Limit on messages in flight to all peers. libp2p allows a thousand streams per peer. With a lower
- * total, one stalled peer would soon block the messages to all others.
- */
-const sendingMax = 1024 * connectionsMax;
+/** Limit on messages in flight to one peer, for which libp2p allows this many streams. */
+const peerSendingMax = 1024;
+/** With a lower total, one stalled peer would soon block the messages to all others. */
+const sendingMax = peerSendingMax * connectionsMax;
 const questionBytesMax = 64 * 1024; // more than this is block data, not just wants
 
 interface WantEntry {
@@ -177,6 +176,9 @@ async function startBitswap(libp2p: Libp2p, store: ServedBlocks): Promise<Bitswa
     messageSendTimeout: messageTimeoutMs,
     messageReceiveTimeout: messageTimeoutMs,
     messageSendConcurrency: sendingMax,
+    // By default, the answer to a question would wait for the blocks of an earlier message.
+    sendBlocksConcurrency: peerSendingMax,
+    sendBlocksMaxQueueLength: 2 * peerSendingMax,
     // Bitswap sees short CIDs as block data and would answer every want-have with the block.
     maxSizeReplaceHasWithBlock: 0,
   });

@@ -41,9 +41,8 @@ export function createBlockServer(deps: {
   const askers = new Map<string, Asker>();
 
   const names = {
+    has: (cid: CID): boolean => store.bytesOf(blockKey(cid)) !== null,
     async *get(cid: CID): AsyncGenerator<Uint8Array> {
-      if (store.bytesOf(blockKey(cid)) === null)
-        throw Object.assign(new Error(`block ${cid} is not here`), { name: 'NotFoundError' });
       yield cid.bytes;
     },
   };

@@ -50,9 +50,11 @@ export function guardedWebSockets({ lookup }: AddressPolicy): ReturnType<typeof 
   return (components) => {
     const transport = webSockets()(components);
     const dial = transport.dial.bind(transport);
-    // It rejects with the event that carries the error.
+    // Its error hides the reason, whose event is the cause.
     transport.dial = (...given) =>
-      dial(...given).catch((thrown: { error?: unknown }) => Promise.reject(thrown.error ?? thrown));
+      dial(...given).catch((thrown: { cause?: { error?: unknown } }) =>
+        Promise.reject(thrown.cause?.error ?? thrown),
+      );
     return transport;
   };
 }

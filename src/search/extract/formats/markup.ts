@@ -20,6 +20,9 @@ export interface MarkupReader {
   end(): void;
 }
 
+/** The elements whose content is for browsers that lack a feature. */
+const fallbackTag = /<(?:iframe|noembed|noframes)/iy;
+
 const localOf = (name: string): string => name.slice(name.indexOf(':') + 1);
 
 export function createMarkupReader(syntax: 'html' | 'xml', handler: MarkupHandler): MarkupReader {
@@ -41,8 +44,14 @@ export function createMarkupReader(syntax: 'html' | 'xml', handler: MarkupHandle
   const ignore = (): void => undefined;
 
   const tokenizer = new Tokenizer(
-    { xmlMode: syntax === 'xml' },
+    // XHTML is read as HTML, and has both.
+    { xmlMode: syntax === 'xml', recognizeSelfClosing: true, recognizeCDATA: true },
     {
+      // Otherwise the tags inside these elements would be reported as text.
+      isInForeignContext: () => {
+        fallbackTag.lastIndex = input.indexOf('<', consumed - offset);
+        return fallbackTag.test(input);
+      },
       onopentagname: (start, end) => {
         tag = localOf(nameAt(start, end));
         attributes = {};

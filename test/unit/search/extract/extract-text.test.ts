@@ -23,6 +23,15 @@ test('HTML gives its title and visible text, with cells apart, and its links', a
   });
 });
 
+test.each([
+  ['<noframes><p>one</p></noframes><script>a<b>c</script> two', 'one two'],
+  ['<IFRAME src="a.html"><b>one</b><p>two', 'one two'],
+  ['<script src="a.js"/><p>one <![CDATA[two > three]]></p>', 'one two > three'],
+])('the HTML %s gives the text %j', async (body, wanted) => {
+  const { text } = await read('page.html', `<html><body>${body}</body></html>`);
+  expect(text.trim()).toBe(wanted);
+});
+
 test('Markdown loses its syntax, and gives inline links, references and mentioned CIDs', async () => {
   const markdown = `# Title\n\n**Bold** [a](a.md) and [b][ref], see ${cid}/x.txt.\n\n[ref]: ../b.md\n`;
   expect(await read('x.md', markdown)).toEqual({
