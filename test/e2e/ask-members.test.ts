@@ -224,7 +224,7 @@ test('events --all names a silent member, and the check reports it', async () =>
   expect(all.exit).toBe(9);
   expect(all.err).toContain('the events of leecher-1 are missing');
   await poll(following.lines).toContainEqual(expect.objectContaining(missing));
-  await poll(check).toMatchObject({
+  await poll(() => check()).toMatchObject({
     exit: 2,
     out: expect.stringMatching(/^BELLWETHER CRITICAL: leecher-1 .*\n$/),
   });
