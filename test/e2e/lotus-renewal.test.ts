@@ -6,9 +6,11 @@ import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { Status } from '../../src/client/index.ts';
 import { followingMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
 import { startArchive } from '../unit/fleet/filecoin/archive.ts';
 import { chainOf, serveExports } from '../unit/fleet/filecoin/snapshots.ts';
+import { getJson } from './cluster.ts';
 import { createDaemonCluster } from './daemon-cluster.ts';
 import { nodeBinary } from './program.ts';
 
@@ -75,6 +77,12 @@ beforeAll(async () => {
   const stop = async () =>
     (await cluster.act(second, 'POST', 'lotus/stop').catch(() => null))?.status;
   await vi.waitUntil(async () => (await stop()) === 200, patiently);
+  // The target learns of that stop, and of the master's node, by gossip.
+  const donors = async () =>
+    (await getJson<Status>(`${cluster.node(target).url}/status`))?.members
+      .filter(({ name, chain }) => name !== target && chain?.state === 'synced')
+      .map(({ name }) => name);
+  await vi.waitUntil(async () => (await donors())?.join() === master, patiently);
   const refusal = async () => (await cluster.act(target, 'POST', 'lotus/renew')).body.code;
   await vi.waitUntil(async () => (await refusal()) === 'needs-confirmation', patiently);
 });
