@@ -205,7 +205,7 @@ test('after a reboot of all three the cluster is whole, and a missed backup is m
 
 test('an upgrade of the package leaves the agent running with all its files', async () => {
   const agent = await property(m2, 'MainPID');
-  const workers = () => m2.sh('ls /usr/lib/bellwether/dist | grep -c ^catalog-worker');
+  const workers = () => m2.sh('ls /usr/lib/bellwether/dist | grep -c ^catalog-worker-script');
   m2.put(packages.nextDeb, '/root/next.deb');
   await m2.sh('apt install -y ./next.deb');
   expect([await property(m2, 'MainPID'), await workers()]).toEqual([agent, '2']);
