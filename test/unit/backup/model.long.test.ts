@@ -176,8 +176,13 @@ async function createModel(seed: number) {
     ]);
     const path = pick(Object.keys(treeOf(state)));
     const one = await unseen(() => forms.only(`@${name}/${path}`));
+    // The newest saved version of the file is back if only an unsaved one is lacking.
+    const olderIn = lack?.lost.find((each) => each.path === path)?.olderIn ?? '';
+    const olderAt = order.indexOf(catalogs.get(olderIn)?.[name] ?? '');
+    const isSavedBack = olderAt >= Math.max(0, order.indexOf(lastSaved[name] ?? ''));
+    if (isSavedBack) expect(one.skipped).not.toEqual([]);
     expect([one.exit, one.files], one.err).toEqual([
-      Number(lost.includes(path)),
+      Number(lost.includes(path) && !isSavedBack),
       { [path]: expected[path] },
     ]);
   }
