@@ -3,7 +3,7 @@
  * the generation, and goes on with the spare catalog, or with a list made from the catalog.
  */
 import { createReadStream, createWriteStream, existsSync, statSync } from 'node:fs';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -101,9 +101,9 @@ export async function remakeList(
   only: readonly string[] | null,
 ): Promise<ListFacts & { readonly file: string }> {
   const file = listFileOf(deps.folder, snapshot, only);
-  const folder = `${file}.draft`;
+  // Several readers may need the same list at once.
+  const folder = await mkdtemp(`${file}.draft-`);
   const files = { backupFile: join(folder, 'catalog.backup'), listFile: join(folder, 'list') };
-  await mkdir(folder);
   try {
     await fetchCatalog(deps.repository, snapshot, files.backupFile);
     const facts = await listCatalog({ ...files, folder, only });
