@@ -31,12 +31,6 @@ export function guardedWebSockets({ lookup }: AddressPolicy): ReturnType<typeof 
         if (statusCode === 429) notePause(url, headers['retry-after']);
         this.emit('error', new Error(`HTTP ${statusCode}`));
       });
-      // libp2p leaves the socket of a dial that it has given up.
-      this.once('open', () =>
-        setImmediate(() => {
-          if (this.listenerCount('message') === 0) this.terminate();
-        }),
-      );
     }
 
     /** libp2p resets a connection with the code 1006, which may not be sent. */
