@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
+import { createSecureServer } from 'node:http2';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -122,6 +123,19 @@ test("a receiver's CA file is trusted, directly and through a tunnel", async () 
   await sendNotification({ ...receiver, caFile: at.caFile }, nothing, signal);
   expect(seen).toHaveLength(2);
   await expect.poll(() => proxyLog.match(/\): CONNECT /g)).toHaveLength(2);
+});
+
+test('HTTP/1.1 is used although the server offers HTTP/2, which would evade `connections`', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-h2-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const ca = createCa(dir);
+  const { certFile, keyFile } = ca.issue('server', 'IP:127.0.0.1');
+  const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile), allowHTTP1: true };
+  const server = createSecureServer(tls, (request, response) => response.end(request.httpVersion));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await get(url, { ca: readFileSync(ca.certFile, 'utf8'), connections: 1 })).toBe('1.1');
 });
 
 test('a bad proxy setting fails with its cause, and without its password', async () => {

@@ -32,6 +32,7 @@ afterEach(() => place.close());
 async function openHost(
   get: BlockStore['get'] = async () => new Uint8Array(),
   onBlock: (cid: CID) => void = () => undefined,
+  onPresence: (cid: CID) => void = () => undefined,
 ): Promise<ContentHost> {
   const networkKeys = onlyNetworkKey('ef'.repeat(32));
   const host = createContentHost(
@@ -49,13 +50,16 @@ async function openHost(
   const ignore = () => undefined;
   const handlers = {
     onBytes: ignore,
-    onPresence: ignore,
     onLink: ignore,
     onWantsLost: ignore,
     onSilent: ignore,
   };
   await host.start({
-    handlers: { ...handlers, onBlock: (_, cid) => onBlock(cid) },
+    handlers: {
+      ...handlers,
+      onBlock: (_, cid) => onBlock(cid),
+      onPresence: (_, cid) => onPresence(cid),
+    },
     onRequest: null,
     onPush: null,
   });
@@ -184,6 +188,34 @@ test.each(protocols)('$protocol: blocks are read as they go out', async ({ tls }
   await asker.send(source.peerId, wants);
   await all;
   expect(aheadMax).toBeLessThan(wants.length / 2);
+  await Promise.all([source.stop(), asker.stop()]);
+});
+
+test.each(protocols)('$protocol: a slow block delays no answer to a question', async ({ tls }) => {
+  const block = new Uint8Array(1);
+  const slow = CID.createV1(rawCode, await sha256.digest(block));
+  const other = CID.createV1(rawCode, await sha256.digest(new Uint8Array(2)));
+  const reading = Promise.withResolvers<void>();
+  const read = Promise.withResolvers<Uint8Array>();
+  const source = await openHost(() => {
+    reading.resolve();
+    return read.promise;
+  });
+  const received: string[] = [];
+  const asker = await openHost(
+    undefined,
+    (cid) => received.push(`block ${cid}`),
+    (cid) => received.push(`answer ${cid}`),
+  );
+  source.setMembers([{ peerId: asker.peerId, tls }]);
+  asker.setMembers([{ peerId: source.peerId, tls }]);
+  await asker.dial(source.peerId, source.addresses(), 5000);
+  await asker.send(source.peerId, [{ cid: slow, kind: 'block' }]);
+  await reading.promise;
+  await asker.send(source.peerId, [{ cid: other, kind: 'have' }]);
+  await expect.poll(() => received).toContain(`answer ${other}`);
+  read.resolve(block);
+  await expect.poll(() => received).toContain(`block ${slow}`);
   await Promise.all([source.stop(), asker.stop()]);
 });
 
