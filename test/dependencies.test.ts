@@ -1,7 +1,11 @@
-/** Checks the lock files, and CONTRIBUTING.md's table of the private parts of libraries. */
+/**
+ * Checks the lock files, CONTRIBUTING.md's table of the private parts of libraries, and the versions
+ * of the daemons whose APIs the agent imitates.
+ */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { versionsOf } from '../src/http/compat/command.ts';
 
 const root = join(import.meta.dirname, '..');
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
@@ -47,4 +51,12 @@ test('every file that looks as if it used a private part is listed', () => {
 
 test.each(['package-lock.json', 'native/package-lock.json'])('%s names no mirror', (file) => {
   expect(read(file).match(/"resolved": "(?!https:\/\/registry\.npmjs\.org\/).*/)).toBeNull();
+});
+
+test.each([
+  ['kubo', 'kubo'],
+  ['ipfs-cluster', 'cluster'],
+] as const)('the imitation of %s reports the version that it is tested against', (daemon, key) => {
+  const [, version] = read('daemons', daemon, 'go.mod').match(`/${daemon} v(\\S+)`) ?? [];
+  expect(versionsOf('9.9.9')[key].split(/[-+]/)[0]).toBe(version);
 });

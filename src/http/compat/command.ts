@@ -30,5 +30,5 @@ export function command(
 export const versionsOf = (own: string) => ({
   cluster: `1.1.6+bellwether.${own}`,
   // kubo's own suffixes follow a hyphen, and clients cut there.
-  kubo: `0.43.1-bellwether.${own}`,
+  kubo: `0.43.2-bellwether.${own}`,
 });

@@ -277,7 +277,7 @@ test('without a kubo the node describes itself, and with a stopped one it says s
   agent.fakeDaemons.one('ipfs').set({ mode: 'managed' });
   agent.fakeDaemons.one('ipfs').endpoint = () => null;
   await expect(ipfs.id()).rejects.toThrow('kubo is not running');
-  expect((await ipfs.version()).version).toBe('0.43.1-bellwether.9.9.9');
+  expect((await ipfs.version()).version).toBe('0.43.2-bellwether.9.9.9');
 });
 
 test('an adopted direct pin is read and removed under its own CID', async () => {
