@@ -22,7 +22,8 @@ import {
 
 const scripts = join(import.meta.dirname, 'clients');
 const root = join(import.meta.dirname, '../..');
-const pythonPackages = join(root, 'node_modules/.cache/python-clients');
+const pythonEnvironment = join(root, 'node_modules/.cache/python-environment');
+const python = join(pythonEnvironment, 'bin/python3');
 const manual = fs.readFileSync(join(root, 'docs/cluster-api.md'), 'utf8');
 const folder = fs.mkdtempSync(join(tmpdir(), 'bellwether-cluster-api-'));
 const at = (...names: string[]): string => join(folder, ...names);
@@ -82,9 +83,8 @@ async function startOurs(name: string, config: object): Promise<Server> {
 }
 
 beforeAll(async () => {
-  const wanted = ['--requirement', join(scripts, 'requirements.txt')];
-  if (!fs.existsSync(pythonPackages))
-    await execa('python3', ['-m', 'pip', 'install', '--target', pythonPackages, ...wanted]);
+  await execa('python3', ['-m', 'venv', pythonEnvironment]);
+  await execa(python, ['-m', 'pip', 'install', '--requirement', join(scripts, 'requirements.txt')]);
   writeFiles();
   ownKubo = await kept(startKubo(at('own-kubo')));
   const ipfs = { mode: 'external', url: ownKubo.url };
@@ -131,7 +131,6 @@ async function stepsOf(script: Script, server: Server) {
     IPFS: daemonBinary('ipfs'),
     IPFS_PATH: at(server.name, 'client'),
     TOKEN: server.token,
-    PYTHONPATH: pythonPackages,
     PYTHONDONTWRITEBYTECODE: '1',
   };
   const how = { cwd: at(server.name), env, stdin: 'ignore', timeout: 150_000 } as const;
@@ -152,8 +151,8 @@ test.each<[string, Script, number]>([
   ['ipfs-cluster-ctl', inBash('ctl.steps'), 5],
   ['ipfs', inBash('ipfs.steps'), 4],
   ['kubo-rpc-client', withPort(nodeBinary(), 'with-kubo-rpc-client.ts'), 0],
-  ['ipfshttpclient', withPort('python3', 'with_ipfshttpclient.py'), 0],
-  ['aioipfs', withPort('python3', 'with_aioipfs.py'), 0],
+  ['ipfshttpclient', withPort(python, 'with_ipfshttpclient.py'), 0],
+  ['aioipfs', withPort(python, 'with_aioipfs.py'), 0],
 ])('%s gets the same results', async (_client, script, errors) => {
   const runs = await Promise.all(servers.map((server) => stepsOf(script, server)));
   const [theirs = new Map<string, string>()] = runs.map(({ steps }) => steps);
