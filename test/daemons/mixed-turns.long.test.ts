@@ -5,8 +5,9 @@ import { getJson } from '../e2e/cluster.ts';
 import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
 
-const [first, second, old] = ['master-1', 'master-2', 'master-3'];
-const names = [first, second, old];
+const [old, second, third] = ['master-1', 'master-2', 'master-3'];
+/** The older member founds the cluster, because one that a newer release founds refuses it. */
+const names = [old, second, third];
 let fleet: SharedFleet;
 
 const viewsOf = (type: string) => Promise.all(names.map((one) => fleet.cluster.daemon(one, type)));
@@ -18,7 +19,7 @@ const textsOn = async (name: string) =>
 
 async function lead(name: string): Promise<void> {
   await poll(async () => {
-    await fleet.run(first, 'switchover', '--to', name);
+    await fleet.run(third, 'switchover', '--to', name);
     return fleet.cluster.leader();
   }).toBe(name);
 }
@@ -47,33 +48,33 @@ beforeAll(async () => {
 afterAll(() => fleet.cluster.end());
 
 test('the older member waits for the stop reservation, and the secret stays for it', async () => {
-  await lead(first);
+  await lead(third);
   await fleet.cli(second, 'safe-to-stop', '--reserve', '8m', '--wait', '1m');
   const before = await pidsOf('ipfs');
-  const rotation = JSON.parse(await fleet.cli(first, 'network-key', 'rotate', '--json'));
+  const rotation = JSON.parse(await fleet.cli(third, 'network-key', 'rotate', '--json'));
   expect(rotation).toMatchObject({ secretKeptFor: [old] });
-  await poll(() => fleet.cli(first, 'events')).toMatch(/kubo on .* its turn: master-2 holds/);
+  await poll(() => fleet.cli(third, 'events')).toMatch(/kubo on .* its turn: master-2 holds/);
   expect(await pidsOf('ipfs')).toEqual(before);
   await fleet.cli(second, 'safe-to-stop', '--release');
   expect(await restarted(before)).toBe(1);
-  const cid = await fleet.add(first, 'mixed', 1);
+  const cid = await fleet.add(third, 'mixed', 1);
   for (const name of names) await poll(() => fleet.pinset(name)).toEqual([cid]);
 });
 
 test('under the older leader, all members get their turn although a pin has one copy', async () => {
   await lead(old);
   const before = await pidsOf('ipfs');
-  await fleet.cli(first, 'network-key', 'rotate');
+  await fleet.cli(third, 'network-key', 'rotate');
   expect(await restarted(before)).toBe(1);
 });
 
 test('a member that is forgotten while it runs stops its daemons', async () => {
-  await fleet.cli(first, 'forget', second, '--force');
+  await fleet.cli(third, 'forget', second, '--force');
   await poll(() => textsOn(second)).toEqual([expect.stringContaining('master-2 was removed')]);
   await poll(async () => [(await pidsOf('ipfs'))[1], (await pidsOf(service))[1]]).toEqual([
     null,
     null,
   ]);
-  await fleet.cli(first, 'network-key', 'rotate');
-  await poll(() => textsOn(first)).toContainEqual(expect.stringContaining('Upgrade them'));
+  await fleet.cli(third, 'network-key', 'rotate');
+  await poll(() => textsOn(third)).toContainEqual(expect.stringContaining('Upgrade them'));
 });
