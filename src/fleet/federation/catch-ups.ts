@@ -4,25 +4,38 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
-import { withDeadline } from '../../system/deadline.ts';
+import { pause, withDeadline } from '../../system/deadline.ts';
 
 export const catchUpMsMax: Ms = 45_000;
+/** The part of that time in which a service may finish its start, as after a boot. */
+const startMsMax: Ms = 30_000;
+const checkMs: Ms = 250;
 
 type Outcome = PromiseWithResolvers<string | null>;
 
-export function createCatchUps() {
+export interface CatchUpDeps {
+  readonly isServiceStarting: () => boolean;
+  readonly triggerRound: () => void;
+}
+
+export function createCatchUps(deps: CatchUpDeps) {
   let waiting: Outcome | null = null;
   let running: Outcome | null = null;
 
+  async function awaitRound(signal: AbortSignal): Promise<string | null> {
+    for (let ms = 0; ms < startMsMax && deps.isServiceStarting(); ms += checkMs) {
+      await pause(checkMs, signal);
+      signal.throwIfAborted();
+    }
+    deps.triggerRound();
+    waiting ??= Promise.withResolvers();
+    return waiting.promise;
+  }
+
   return {
     /** Resolves with the reason of a failure, or null. */
-    ask: (stop: AbortSignal): Promise<string | null> => {
-      waiting ??= Promise.withResolvers();
-      const { promise } = waiting;
-      return withDeadline(catchUpMsMax, "the leader's mirror", () => promise, stop).catch(
-        errorText,
-      );
-    },
+    ask: (stop: AbortSignal): Promise<string | null> =>
+      withDeadline(catchUpMsMax, "the leader's mirror", awaitRound, stop).catch(errorText),
     isWaiting: (): boolean => waiting !== null,
     /** A round begins. Returns whether a caller needs it to list. */
     begin: (): boolean => {

@@ -12,6 +12,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
+import { isStarting } from '../../daemons/api.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
@@ -114,7 +115,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
   const leftOut = new Set<string>();
   const pace = createMirrorPace(deps.nowMs);
   const unsent = createUnsentPins();
-  const catchUps = createCatchUps();
+  const catchUps = createCatchUps({
+    isServiceStarting: () => isStarting(serviceView()),
+    triggerRound: () => rounds.trigger(),
+  });
   const scope = createMirrorScope((isAtStart) => {
     pace.scanned(isAtStart);
     if (isAtStart) unsent.endScan();
@@ -443,11 +447,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   return {
     start: rounds.start,
     trigger: rounds.trigger,
-    catchUp: async () => {
-      if (shared === undefined) return null;
-      rounds.trigger();
-      return catchUps.ask(stop);
-    },
+    catchUp: async () => (shared === undefined ? null : catchUps.ask(stop)),
     stop: async () => {
       aborter.abort();
       await Promise.all([rounds.stop(), importQueue.ended(), reimports.ended()]);
