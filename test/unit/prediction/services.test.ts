@@ -32,3 +32,15 @@ test.each<[Parameters<typeof statesOf>, string[]]>([
 ])('%j gives %j', (daemon, expected) => {
   expect(statesOf(...daemon)).toEqual(expected);
 });
+
+test("only Lotus belongs to the network of the member's chain", () => {
+  const record = {
+    daemons: ['ipfs_cluster_service', 'lotus'].map((type) => ({ type, mode: 'managed' })),
+    reasons: [],
+    chain: { state: 'synced', genesis: 'mainnet' },
+  } as unknown as ServiceEvidence['record'];
+  expect(servicesOf({ peer: 'a', isCurrent: true, record })).toMatchObject([
+    { type: 'ipfs_cluster_service', network: null },
+    { type: 'lotus', network: 'mainnet' },
+  ]);
+});

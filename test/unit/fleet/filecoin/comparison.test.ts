@@ -187,6 +187,14 @@ test('an outvoted node stays so without its voters, until it leaves the fork or 
   expect(until50((epoch) => ({ chain: at(1000 + epoch, { marks }) }))).toContain('50 synced');
 });
 
+test('outside peers alone do not free an outvoted node when its voters stop', () => {
+  const look = (epoch: number) => ({
+    chain: at(1000 + epoch, { forksAt: 1001, outsidePeers: 30 }),
+    others: epoch > 10 ? [] : twice(at(1000 + epoch, { outsidePeers: 30 })),
+  });
+  expect(story(look)).toEqual(['7 forked']);
+});
+
 test('an outvoted node has no vote against a node that returns', () => {
   const outvoted = at(1000, { forksAt: 900, state: 'forked' });
   expect(compareChains(at(980, { epochsBehind: 20 }), [outvoted])).toBe('behind');
