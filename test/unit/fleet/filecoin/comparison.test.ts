@@ -195,6 +195,11 @@ test('outside peers alone do not free an outvoted node when its voters stop', ()
   expect(story(look)).toEqual(['7 forked']);
 });
 
+test('a heavier branch is not outvoted by reports that lack its newest mark', () => {
+  const heavier = at(1002, { forksAt: 980, outsidePeers: 30, power: 2 });
+  expect(compareChains(heavier, twice(heard))).toBe('disputed');
+});
+
 test('an outvoted node has no vote against a node that returns', () => {
   const outvoted = at(1000, { forksAt: 900, state: 'forked' });
   expect(compareChains(at(980, { epochsBehind: 20 }), [outvoted])).toBe('behind');
