@@ -155,10 +155,6 @@ export type DaemonView = Answer<'Daemon'>;
 export const waitingOf = ({ held }: Pick<DaemonView, 'held'>): string | null =>
   held?.startsWith('waits for ') ? held : null;
 
-/** Whether the daemon starts, or will start as soon as what it waits for is there. */
-export const isStarting = (view: Pick<DaemonView, 'state' | 'held'>): boolean =>
-  view.state === 'starting' || waitingOf(view) !== null;
-
 /** The failure that explains the daemon's state. One that was cured does not explain a restart. */
 export const presentFailureOf = (view: DaemonView): DaemonView['lastFailure'] =>
   ['starting', 'stopping'].includes(view.state) && view.failures === 0 ? null : view.lastFailure;

@@ -12,7 +12,6 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { isStarting } from '../../daemons/api.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
@@ -116,7 +115,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   const pace = createMirrorPace(deps.nowMs);
   const unsent = createUnsentPins();
   const catchUps = createCatchUps({
-    isServiceStarting: () => isStarting(serviceView()),
+    isServiceStarting: () => serviceView().state === 'starting',
     triggerRound: () => rounds.trigger(),
   });
   const scope = createMirrorScope((isAtStart) => {

@@ -16,7 +16,7 @@ const sortedCids = (count: number): string[] =>
 async function mirrorOf(fleet: ReturnType<typeof open>) {
   const { service, sightings, deps } = fleet.leader();
   const seen = { lists: 0, writes: [] as string[] };
-  const daemon = { state: 'running', held: null as string | null, checkError: null };
+  const daemon = { state: 'running', checkError: null };
   const server = await serve((request, response) => {
     const { pathname: path, searchParams } = new URL(request.url ?? '', 'http://service');
     const { method = 'GET' } = request;
@@ -74,17 +74,14 @@ test('a catch-up without a service says why it has failed', async () => {
   expect(await mirror.catchUp()).toBe("the leader's ipfs-cluster-service is stopped");
 });
 
-test.each([
-  { state: 'starting', held: null },
-  { state: 'stopped', held: 'waits for kubo' },
-])('a catch-up waits for a service that is about to run: %o', async (view) => {
+test('a catch-up waits for a service that is starting', async () => {
   const fleet = await setUp(1);
   const { mirror, daemon } = await mirrorOf(fleet);
-  Object.assign(daemon, view);
+  daemon.state = 'starting';
   fleet.services[0].pin(cidOf(1));
   const caughtUp = mirror.catchUp();
   await poll(() => mirror.state().code).toBe('no-trusted-service');
-  Object.assign(daemon, { state: 'running', held: null });
+  daemon.state = 'running';
   expect(await caughtUp).toBeNull();
   expect(fleet.ours()).toContain(cidOf(1));
 });
