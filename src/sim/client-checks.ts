@@ -48,6 +48,7 @@ export interface ClientChecks {
   /** The process ended: its callers see their connections close. */
   onEnd(node: SimNode): void;
   proposals(): number;
+  /** How many of the proposals were acknowledged. A change of members is no proposal. */
   acknowledged(): number;
   reads(): number;
 }
@@ -119,7 +120,7 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
       fail('real-time', `a write that began after ${floor} took effect at or before it`);
     // The requesting node may not know yet of the term in which the entry was committed.
     log.onAcknowledged(index, Math.max(node.term(), outcome.term));
-    acknowledged += 1;
+    if (kind === 'propose') acknowledged += 1;
     if (index > (acks.at(-1)?.index ?? 0)) acks.push({ index, atMs: queue.nowMs() });
   }
 

@@ -19,6 +19,8 @@ test('fixed seeds find nothing, although they add, show and delete copies', () =
     expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(
       10 * seeds,
     );
+  for (const { acknowledged, proposals } of reports)
+    expect(acknowledged).toBeLessThanOrEqual(proposals);
 });
 
 test.each([
