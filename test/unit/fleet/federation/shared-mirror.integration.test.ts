@@ -86,6 +86,19 @@ test('a catch-up waits for a service that is starting', async () => {
   expect(fleet.ours()).toContain(cidOf(1));
 });
 
+test('a catch-up fails if the node stops leading while its service starts', async () => {
+  const fleet = await setUp(1);
+  const { mirror, daemon } = await mirrorOf(fleet);
+  daemon.state = 'starting';
+  fleet.services[0].pin(cidOf(1));
+  const caughtUp = mirror.catchUp();
+  await poll(() => mirror.state().code).toBe('no-trusted-service');
+  Object.assign(fleet.node.replica, { mayAct: () => null });
+  daemon.state = 'running';
+  expect(await caughtUp).toBe('the leader has changed');
+  expect(fleet.ours()).toEqual(fleet.cids);
+});
+
 test('during a pause, a catch-up fails only if a pin waits, and the state counts it', async () => {
   const fleet = await setUp(1);
   const { query } = fleet.node.stores.catalog;
