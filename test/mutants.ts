@@ -194,7 +194,11 @@ export const targets: readonly Target[] = [
   { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
   { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
   { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },
-  { file: 'src/names/edit/editor.ts', except: /namesMax/, tests: editTests('editor', 'holes') },
+  {
+    file: 'src/names/edit/editor.ts',
+    except: /namesMax/,
+    tests: editTests('editor', 'holes', 'turns', 'shortages'),
+  },
   {
     file: 'src/names/edit/copies.ts',
     // The sizes of requests.
@@ -213,7 +217,7 @@ export const targets: readonly Target[] = [
     only: /isReleased\(|isOpen\(lease, .*\) return|lag === |isCatchingUp|rehashes|fenceBelow\(|isSpent\(/,
     tests: [leases],
   },
-  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor', 'holes') },
+  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor', 'holes', 'shortages') },
   {
     file: 'src/names/edit/forwarder.ts',
     // The cache of holders only saves a query.
@@ -236,5 +240,5 @@ export const targets: readonly Target[] = [
     tests: [...editTests('editor', 'holes'), 'test/unit/names/rules.test.ts'],
   },
   // The choice among refusals only changes the message.
-  { file: 'src/names/edit/uploads.ts', except: /isCut/, tests: editTests('uploads') },
+  { file: 'src/names/edit/uploads.ts', except: /isCut/, tests: editTests('uploads', 'shortages') },
 ];

@@ -66,6 +66,14 @@ test.each([
   expect(namesOf(node)).toEqual(names);
 });
 
+test('a write that still waits for its holders counts after 10 s', () => {
+  const node = startNode();
+  node.hold('prepare', () => node.sent('prepare').at(-1)?.to === 'b');
+  const outcomes = node.take([put('x')], [30_000]);
+  node.pass(12_000);
+  expect([outcomes(), namesOf(node)]).toEqual([undefined, ['home']]);
+});
+
 test('an upload counts once it is refused', () => {
   const node = startNode();
   node.hold('prepare', () => node.sent('prepare').at(-1)?.to === 'b');
@@ -74,4 +82,14 @@ test('an upload counts once it is refused', () => {
   expect(namesOf(node)).toEqual([]);
   node.pass(1100);
   expect(namesOf(node)).toEqual(['home']);
+});
+
+test('uploads whose content the holders refuse do not count', () => {
+  const node = startNode();
+  node.answers.prepare = failing('too-large');
+  node.ask('spread', { id: 'first', name: 'home', cid: 'large', withinMs: 20_000 });
+  node.pass(11_000);
+  node.ask('spread', { id: 'second', name: 'home', cid: 'large', withinMs: 20_000 });
+  expect(node.sent('prepare')).not.toEqual([]);
+  expect(namesOf(node)).toEqual([]);
 });

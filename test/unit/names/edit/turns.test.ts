@@ -66,6 +66,20 @@ describe('an editor', () => {
     node.pass(4000);
     expect(outcomes()).toMatchObject([{ code: 'overloaded' }]);
     expect(node.sent('tree.apply')).toEqual([]);
+    expect(node.sent('catalog.catchUp')).toEqual([]);
+  });
+
+  test('catches up after a turn, even if its own last entry is recent', () => {
+    const node = startNode();
+    node.take([put('x')]);
+    node.world.appliedIndex = node.world.committedIndex;
+    const catchUps = node.sent('catalog.catchUp').length;
+    serve(node, 'one');
+    node.take([put('y')]);
+    node.hold('tree.apply');
+    serve(node, 'one', true);
+    node.pass(10);
+    expect(node.sent('catalog.catchUp')).toHaveLength(catchUps + 1);
   });
 });
 
