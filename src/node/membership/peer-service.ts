@@ -85,29 +85,53 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
   const { clock, metrics } = deps;
   compileFailoverSchemas();
   const answers = new Map<string, { need: Need; answer: RequestHandler }>();
-  const greeted = new Map<PeerId, number>();
+  const greetings = new Map<PeerId, { readonly atMs: Ms; readonly answered: Promise<boolean> }>();
   let watcher: PeerWatcher | null = null;
   const unauthenticated = new Map<PeerId, number>();
   /** Has at most one record for each certified peer. */
   const lastHealth = new Map<PeerId, { record: Gossip; publishedMs: Ms }>();
 
-  function greet(peer: PeerId): void {
-    const nowMs = clock.now().monoMs;
-    if (nowMs - (greeted.get(peer) ?? Number.NEGATIVE_INFINITY) < greetAgainMs) return;
-    if (greeted.size > 1024) greeted.clear();
-    greeted.set(peer, nowMs);
-    deps
-      .membership()
-      .greet(peer)
-      .catch((thrown: unknown) => {
-        greeted.delete(peer);
-        const { code, message } = asAgentError(thrown);
-        note(peer, 'hello', thrown);
-        deps.event('hello-failed', { peer, code, detail: message });
-      });
+  /** Returns false if the exchange broke off, so that a later one may succeed. */
+  async function exchangeHellos(peer: PeerId): Promise<boolean> {
+    try {
+      await deps.membership().greet(peer);
+      return true;
+    } catch (thrown) {
+      greetings.delete(peer);
+      const { code, message } = asAgentError(thrown);
+      note(peer, 'hello', thrown);
+      deps.event('hello-failed', { peer, code, detail: message });
+      return code !== 'timeout' && code !== 'unavailable';
+    }
   }
 
-  /** A link opens before the hellos are exchanged. Messages in between are dropped unreported. */
+  function greet(peer: PeerId): Promise<boolean> {
+    const atMs = clock.now().monoMs;
+    const last = greetings.get(peer);
+    if (last !== undefined && atMs - last.atMs < greetAgainMs) return last.answered;
+    if (greetings.size > 1024) greetings.clear();
+    const answered = exchangeHellos(peer);
+    greetings.set(peer, { atMs, answered });
+    return answered;
+  }
+
+  const isUnknown = (peer: PeerId): boolean =>
+    deps.trust().judge(peer).refusal?.code === 'certificate-missing';
+
+  /**
+   * A request can overtake the hellos on a new link, such as the first one to a restarted node. Its
+   * sender takes a refusal as final, so the request waits for the certificate.
+   */
+  async function awaitCertificate(peer: PeerId): Promise<void> {
+    const wasAnswered = await greet(peer);
+    if (!wasAnswered && isUnknown(peer) && isFresh(peer))
+      throw new AgentError(
+        'unavailable',
+        "this node has not received the sender's certificate yet",
+      );
+  }
+
+  /** A link opens before the hellos are exchanged. Frames in between are dropped unreported. */
   function isFresh(peer: PeerId): boolean {
     const nowMs = clock.now().monoMs;
     if (unauthenticated.size > 1024) unauthenticated.clear();
@@ -121,7 +145,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     const { certificate, refusal } = deps.trust().judge(from);
     if (certificate !== null) return certificate;
     // Its hello may be lost, or its certificate was renewed meanwhile.
-    greet(from);
+    void greet(from);
     if (refusal.code === 'certificate-missing' && isFresh(from)) {
       metrics.count('frames_unjudged');
       throw new AgentError(refusal.code, refusal.detail);
@@ -254,7 +278,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
         deps.refusalLog.refused({ host: 'mesh', code: 'turned-away', address, peer }),
       onLink: (peer, change) => {
         deps.post({ type: 'link', peer, change });
-        if (change === 'opened') greet(peer);
+        if (change === 'opened') void greet(peer);
         if (change === 'opened' || change === 'closed') watcher?.onLink(peer, change === 'opened');
         if (change === 'closed') unauthenticated.delete(peer);
       },
@@ -262,6 +286,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
         const served = answers.get(name);
         if (served === undefined)
           throw new AgentError('not-built', `this node answers no request ${name.slice(0, 64)}`);
+        if (served.need !== 'nothing' && isUnknown(from)) await awaitCertificate(from);
         checkNeed(from, name, served.need);
         deps.directory().heard(from, clock.now().monoMs);
         watcher?.onMessage(from);

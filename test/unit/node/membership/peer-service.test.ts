@@ -1,5 +1,6 @@
 /** What comes in from a peer is judged by its certificate: refused, counted and told. */
 import { expect, test } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
 import type { Event } from '../../../../src/consensus/api.ts';
 import type { Membership } from '../../../../src/node/membership/membership.ts';
 import { createPeerService } from '../../../../src/node/membership/peer-service.ts';
@@ -48,7 +49,7 @@ const fetchLog: Message = {
   lastTerm: 0,
 };
 
-async function setUp(roles: Readonly<Record<string, Role>>) {
+async function setUp(roles: Readonly<Record<string, Role>>, hello?: () => Promise<unknown>) {
   const counts = new Map<string, number>();
   const events: Event[] = [];
   const refusals: LastRefusal[] = [];
@@ -72,6 +73,7 @@ async function setUp(roles: Readonly<Record<string, Role>>) {
       ({
         greet: async (peer: string) => {
           greeted.push(peer);
+          await hello?.();
         },
       }) as unknown as Membership,
     directory: () =>
@@ -167,6 +169,38 @@ test('a frame before the hello is no offence, one that goes on without is', asyn
   await trust.learn('new', await certify('new'));
   say();
   expect(events).toHaveLength(1);
+});
+
+test.for([
+  ['worker', { status: 'fulfilled' }],
+  ['leecher', { reason: { code: 'role-not-certified' } }],
+] as const)(
+  'a request that overtakes the hello of a %s is judged after it',
+  async ([role, result]) => {
+    const hello = Promise.withResolvers();
+    const { service, greeted, trust } = await setUp({}, () => hello.promise);
+    service.serve('order', 'leads', (_from, body) => body);
+    service.handlers.onLink('new', 'opened');
+    const asked = Promise.allSettled([
+      service.handlers.onRequest('new', 'order', Uint8Array.of(1)),
+    ]);
+    await trust.learn('new', await certify('new', { role }));
+    hello.resolve(null);
+    expect(await asked).toMatchObject([result]);
+    expect(greeted).toEqual(['new']);
+  },
+);
+
+test('a request after a lost hello may be repeated, and is refused if no hello ever comes', async () => {
+  const lost = () => Promise.reject(new AgentError('timeout', 'no answer'));
+  const { service, refusals, pass } = await setUp({}, lost);
+  service.serve('report', 'member', (_from, body) => body);
+  const ask = () => service.handlers.onRequest('new', 'report', Uint8Array.of(1));
+  await expect(ask()).rejects.toMatchObject({ code: 'unavailable' });
+  expect(refusals).toEqual([]);
+  pass(6000);
+  await expect(ask()).rejects.toMatchObject({ code: 'certificate-missing' });
+  expect(refusals).toMatchObject([{ peer: 'new', what: 'report' }]);
 });
 
 test('no time is spent on decoding what a stranger sends', async () => {
