@@ -313,7 +313,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     const daemon = deps.daemons().one(type).view();
     const isManaged = daemon.mode === 'managed' && deps.config.daemons[type]?.follow === undefined;
     if (!isManaged && own?.kind !== type) return;
-    const reason = whyOutdated(type, view);
+    const { coolDownMs } = deps.config.daemons;
+    const reason = whyOutdated(type, view) ?? peerWatch.whyRestart(daemon, view.peers, coolDownMs);
     if (reason !== null) rollingRestart.want(type, reason);
     deps.daemons().remark(type, {
       problems: [

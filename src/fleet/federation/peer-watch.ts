@@ -1,6 +1,6 @@
 /**
- * Compares a daemon with those of the other members: whether it is connected to them, and has the
- * leader's pinset. It uses what probes and gossip have brought, and asks nobody. Only the side that
+ * Compares a daemon with those of the other members: whether it is connected to them, and has
+ * their pins. It uses what probes and gossip have brought, and asks nobody. Only the side that
  * is cut off reports it. A daemon that is down or restarts as planned is not missed.
  */
 import type { Ms } from '../../base/brand.ts';
@@ -32,6 +32,21 @@ export interface PeerWatchDeps {
   readonly nowMs: () => Ms;
 }
 
+/** The pin counts of this node's peer and of a service that it is connected to. */
+interface Lag {
+  readonly own: number;
+  readonly wanted: number;
+  /** The own count has stood still below the other one for too long. */
+  readonly hasLasted: boolean;
+}
+
+/** A restart that was requested for a process that lacked so many pins. */
+interface LagRestart {
+  readonly pid: number | null;
+  readonly lacking: number;
+  readonly atMs: Ms;
+}
+
 export interface PeerWatch {
   /** `missing` are the members whose kubos it could reach, while it hears none of them. */
   ofKubo(view: DaemonView, missing: readonly string[]): Problem[];
@@ -41,9 +56,25 @@ export interface PeerWatch {
     peers: readonly FederationPeer[],
     leader: string | null,
   ): Problem[];
+  /**
+   * Why a managed ipfs-cluster peer needs a restart to get its missing pins, or null. Until boxo
+   * 0.43, bitswap overlooks a connection that opens while the daemon starts, and never fetches over
+   * it. ipfs-cluster 1.1.6 has boxo 0.39. Only a new connection helps.
+   */
+  whyRestart(view: DaemonView, peers: readonly FederationPeer[], coolDownMs: Ms): string | null;
 }
 
+/** The peer ids that an ipfs-cluster peer has reported at its last probe, or null. */
+function connectedTo({ state, checkError, finding }: DaemonView): Set<string> | null {
+  const list = state === 'running' && checkError === null && finding?.facts.cluster_peers;
+  return typeof list === 'string' ? new Set(list.split(' ')) : null;
+}
+
+const pinsOf = (health: Pick<MemberHealth, 'record'> | undefined): number =>
+  health?.record?.figures?.cluster_pins ?? 0;
+
 export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
+  const restarts = new Map<DaemonType, LagRestart>();
   const seen = new Map<string, { readonly value: string; readonly sinceMs: Ms }>();
 
   /** For how long `what` has had this value; 0 for null. */
@@ -78,21 +109,68 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     return [{ code: 'cut-off', text: `${where} has no connection to ${whom}` }];
   }
 
-  /** Counts that differ while neither changes are not explained by a change in transit. */
-  function behind({ type, finding }: DaemonView, leader: FederationPeer | undefined): Problem[] {
-    const own = finding?.facts.pins_count ?? finding?.facts.pin_count;
-    const health = leader && deps.health?.()?.of(leader.node);
-    const wanted = health?.record?.figures?.cluster_pins ?? 0;
+  /** The other trusted services that run steadily. Managed and external ones form two clusters. */
+  function servicesFor(view: DaemonView, peers: readonly FederationPeer[]): FederationPeer[] {
+    return (connectedTo(view) === null ? [] : peers).filter(
+      ({ trusted, node, kind }) =>
+        trusted && node !== deps.node()?.self && steadyMode(node, kind) === view.mode,
+    );
+  }
+
+  /** The services that a managed peer gets changes from. Without kubo, their counts go stale. */
+  function sourcesFor(view: DaemonView, peers: readonly FederationPeer[]): FederationPeer[] {
+    const connected = view.mode === 'managed' ? connectedTo(view) : null;
+    return servicesFor(view, peers).filter(
+      ({ peerId, node }) => connected?.has(peerId) && steadyMode(node, 'ipfs') !== null,
+    );
+  }
+
+  /** Compares with the largest source. A count that stands still is no change in transit. */
+  function lagOf(what: string, view: DaemonView, sources: readonly FederationPeer[]): Lag | null {
+    const facts = view.finding?.facts;
+    const own = facts?.pins_count ?? facts?.pin_count;
+    const [health] = sources
+      .map(({ node }) => deps.health?.()?.of(node))
+      .sort((a, b) => pinsOf(b) - pinsOf(a));
+    const wanted = pinsOf(health);
     const lacks = typeof own === 'number' && own < wanted;
-    const forMs = unchangedMs(`${type} behind`, lacks ? `${own} ${wanted}` : null);
+    const forMs = unchangedMs(`${view.type} ${what}`, lacks ? `${view.pid} ${own}` : null);
+    if (typeof own !== 'number' || health === undefined) return null;
     const countedMs = wanted * behindMsPerPin + restAfterListing(wanted);
-    if (forMs - (health?.recordAgeMs ?? 0) < behindMs + countedMs) return [];
-    return [
-      { code: 'pinset-behind', text: `it knows ${own} of the leader's ${plural(wanted, 'pin')}` },
-    ];
+    const ownAgeMs = Number(facts?.counted_seconds_ago ?? 0) * 1000;
+    const ageMs = Math.max(ownAgeMs, (health.recordAgeMs ?? 0) + countedMs);
+    return { own, wanted, hasLasted: forMs - ageMs >= behindMs };
+  }
+
+  function behind(view: DaemonView, leader: readonly FederationPeer[]): Problem[] {
+    const lag = lagOf('behind', view, leader);
+    if (!lag?.hasLasted) return [];
+    const text = `it knows ${lag.own} of the leader's ${plural(lag.wanted, 'pin')}`;
+    return [{ code: 'pinset-behind', text }];
+  }
+
+  function whyRestart(
+    view: DaemonView,
+    peers: readonly FederationPeer[],
+    coolDownMs: Ms,
+  ): string | null {
+    const { type, pid } = view;
+    const lag = lagOf('stalled', view, sourcesFor(view, peers));
+    if (lag === null) return null;
+    const lacking = lag.wanted - lag.own;
+    const last = restarts.get(type);
+    if (last !== undefined && lacking <= 0) restarts.set(type, { ...last, lacking: 0 });
+    if (!lag.hasLasted) return null;
+    const isRestarted = last !== undefined && last.pid !== pid;
+    // A killed service can have entries that no peer ever gets, and no restart changes that.
+    if (isRestarted && lacking <= last.lacking) return null;
+    if (isRestarted && deps.nowMs() - last.atMs < coolDownMs) return null;
+    restarts.set(type, { pid, lacking, atMs: deps.nowMs() });
+    return `its pinset stays at ${lag.own} of a connected service's ${plural(lag.wanted, 'pin')}`;
   }
 
   return {
+    whyRestart,
     ofKubo: (view, missing) =>
       cutOff(
         view,
@@ -100,26 +178,18 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
         kuboApartMs,
       ),
     ofClusterPeer: (view, peers, leader) => {
-      const { type, mode, state, checkError, finding } = view;
-      const list = state === 'running' && checkError === null && finding?.facts.cluster_peers;
-      const connected = new Set(typeof list === 'string' ? list.split(' ') : []);
-      // Managed and external services form different clusters.
-      const services = (typeof list === 'string' ? peers : []).filter(
-        ({ trusted, node, kind }) =>
-          trusted && node !== deps.node()?.self && steadyMode(node, kind) === mode,
-      );
+      const connected = connectedTo(view);
+      const services = servicesFor(view, peers);
       const missing = services
-        .filter(({ peerId }) => !connected.has(peerId))
+        .filter(({ peerId }) => !connected?.has(peerId))
         .map(({ node }) => node);
       const reached = services.length - missing.length;
       // A follower needs one service. A service must be on the larger side of a split.
-      const isApart = type === 'ipfs_cluster_follow' ? reached === 0 : reached < missing.length;
-      const isManaged = mode === 'managed';
-      const source = services.find(({ peerId }) => peerId === leader && connected.has(peerId));
-      return [
-        ...cutOff(view, isApart ? missing : [], isManaged ? managedApartMs : externalApartMs),
-        ...behind(view, isManaged ? source : undefined),
-      ];
+      const isFollower = view.type === 'ipfs_cluster_follow';
+      const isApart = isFollower ? reached === 0 : reached < missing.length;
+      const apartMs = view.mode === 'managed' ? managedApartMs : externalApartMs;
+      const leaders = sourcesFor(view, peers).filter(({ peerId }) => peerId === leader);
+      return [...cutOff(view, isApart ? missing : [], apartMs), ...behind(view, leaders)];
     },
   };
 }

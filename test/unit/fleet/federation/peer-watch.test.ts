@@ -1,4 +1,4 @@
-/** Which side of a cut reports it, and when a pinset is behind. */
+/** Which side of a cut reports it, when a pinset is behind, and when that needs a restart. */
 import { expect, test } from 'vitest';
 import type { DaemonView } from '../../../../src/daemons/api.ts';
 import { offView } from '../../../../src/daemons/off-daemon.ts';
@@ -14,6 +14,62 @@ const peers = [...'abcd'].map((node) => ({
   trusted: true,
 }));
 
+const calm = {
+  /** The peers that a is connected to. */
+  seen: 'a b c d',
+  restarting: '',
+  withoutKubo: '',
+  pins: { a: 5, b: 5, c: 5, d: 5 },
+  countedSecondsAgo: 0,
+  pid: 1,
+  mode: 'managed' as DaemonView['mode'],
+};
+
+/** The watch of a, whose leader is b. Each round comes 40 s after the one before. */
+function open() {
+  let now = calm;
+  let nowMs = 0;
+  const recordOf = (peer: string) =>
+    healthGossipSchema.parse({
+      type: 'health',
+      score: 100,
+      reasons:
+        peer === now.restarting ? [{ component: kind, code: 'daemon-restarting', detail: '' }] : [],
+      daemons: [kind, 'ipfs'].map((type) => ({
+        type,
+        mode: now.mode,
+        state: type === 'ipfs' && peer === now.withoutKubo ? 'cooling-down' : 'running',
+        score: 100,
+        version: null,
+      })),
+      figures: { cluster_pins: now.pins[peer as 'a'] },
+    });
+  const watch = createPeerWatch({
+    node: () => ({ self: 'a', directory: { nameOf: String } }),
+    health: () => ({ of: (peer) => ({ state: 'alive', record: recordOf(peer), recordAgeMs: 0 }) }),
+    nowMs: () => nowMs,
+  });
+  return (change: Partial<Omit<typeof calm, 'pins'>> = {}, pins = {}) => {
+    now = { ...now, ...change, pins: { ...now.pins, ...pins } };
+    nowMs += 40_000;
+    const facts = {
+      cluster_peers: now.seen,
+      pins_count: now.pins.a,
+      counted_seconds_ago: now.countedSecondsAgo,
+    };
+    const view: DaemonView = {
+      ...offView(kind),
+      mode: now.mode,
+      state: 'running',
+      pid: now.pid,
+      ports: { cluster: 9096 },
+      finding: { ready: true, version: '', detail: '', progress: null, facts, problems: [] },
+    };
+    const problems = watch.ofClusterPeer(view, peers, 'b').map(({ text }) => text);
+    return { problems, restart: watch.whyRestart(view, peers, 200_000) };
+  };
+}
+
 test.each([
   ['a b c d', '', [5, 5], []],
   ['a b c', '', [5, 5], []],
@@ -23,33 +79,59 @@ test.each([
   ['a b c d', '', [4, 4], ["it knows 4 of the leader's 5 pins"]],
   ['a b c d', '', [3, 4], []],
 ])('a sees "%s" while "%s" restarts, and has %j pins', (seen, restarting, counts, expected) => {
-  let nowMs = 0;
-  const recordOf = (peer: string) =>
-    healthGossipSchema.parse({
-      type: 'health',
-      score: 100,
-      reasons:
-        peer === restarting ? [{ component: kind, code: 'daemon-restarting', detail: '' }] : [],
-      daemons: [{ type: kind, mode: 'managed', state: 'running', score: 100, version: null }],
-      figures: { cluster_pins: 5 },
-    });
-  const watch = createPeerWatch({
-    node: () => ({ self: 'a', directory: { nameOf: String } }),
-    health: () => ({ of: (peer) => ({ state: 'alive', record: recordOf(peer), recordAgeMs: 0 }) }),
-    nowMs: () => nowMs,
+  const round = open();
+  expect(counts.map((a) => round({ seen, restarting }, { a }).problems)).toEqual([[], expected]);
+});
+
+const fine = { problems: [], restart: null };
+
+test('a peer whose count stands still during writes is behind, and needs a restart', () => {
+  const round = open();
+  expect(round({}, { b: 6 })).toEqual(fine);
+  expect(round({}, { b: 9 })).toEqual({
+    problems: ["it knows 5 of the leader's 9 pins"],
+    restart: "its pinset stays at 5 of a connected service's 9 pins",
   });
-  const texts = counts.map((pins_count) => {
-    nowMs += 40_000;
-    const facts = { cluster_peers: seen, pins_count };
-    const finding = { ready: true, version: '', detail: '', progress: null, facts, problems: [] };
-    const view: DaemonView = {
-      ...offView(kind),
-      mode: 'managed',
-      state: 'running',
-      ports: { cluster: 9096 },
-      finding,
-    };
-    return watch.ofClusterPeer(view, peers, 'b').map(({ text }) => text);
-  });
-  expect(texts).toEqual([[], expected]);
+});
+
+test("lacking the pins of another service than the leader's needs only a restart", () => {
+  const round = open();
+  round({}, { c: 6 });
+  expect(round()).toEqual({ problems: [], restart: expect.stringContaining('6 pins') });
+});
+
+test.for([
+  ['is not connected', { seen: 'a c d' }],
+  ['restarts', { restarting: 'b' }],
+  ['has no kubo to count with', { withoutKubo: 'b' }],
+  ['is compared with an old count', { countedSecondsAgo: 80 }],
+  ['is external', { mode: 'external' }],
+] as const)('a service with more pins means nothing if it %s', ([, change]) => {
+  const round = open();
+  expect([round(change, { b: 6 }), round(), round()]).toEqual([fine, fine, fine]);
+});
+
+/** A watch whose peer has been restarted for one missing pin. */
+function openRestarted() {
+  const round = open();
+  round({}, { b: 6 });
+  // The request stands for as long as the restart waits.
+  expect([round().restart, round().restart]).not.toContain(null);
+  round({ pid: 2 });
+  const restartsIn = (rounds: number) =>
+    Array.from({ length: rounds }, () => round().restart !== null);
+  return { round, restartsIn };
+}
+
+test('a restart that has not helped is repeated only once more pins are missing', () => {
+  const { round, restartsIn } = openRestarted();
+  expect(restartsIn(20)).not.toContain(true);
+  expect(round({}, { b: 7 }).restart).not.toBeNull();
+});
+
+test('a peer that has caught up is restarted for the next missing pin, after the cool-down', () => {
+  const { round, restartsIn } = openRestarted();
+  round({}, { a: 6 });
+  round({}, { b: 7 });
+  expect(restartsIn(2)).toEqual([false, true]);
 });
