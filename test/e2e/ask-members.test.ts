@@ -232,3 +232,22 @@ test('events --all names a silent member, and the check reports it', async () =>
   const ofLeecher = following.lines().filter(({ node }) => node === 'leecher-1');
   expect(ofLeecher).toMatchObject([{ type: 'started' }, missing]);
 });
+
+test('a member that starts is unavailable until it answers, and refuses no question', async () => {
+  const statuses = new Set<number>();
+  async function askUntilAnswered(): Promise<void> {
+    const ask = async (): Promise<number> => {
+      const response = await get('master-1', '/v1/daemons?node=leecher-1');
+      await response.arrayBuffer();
+      statuses.add(response.status);
+      return response.status;
+    };
+    await expect.poll(ask, { timeout: 60_000, interval: 5 }).toBe(200);
+  }
+  for (let starts = 0; starts < 3; starts += 1) {
+    if (cluster.node('leecher-1').running()) await cluster.signal('leecher-1', 'SIGKILL');
+    cluster.start('leecher-1');
+    await Promise.all([askUntilAnswered(), askUntilAnswered()]);
+  }
+  expect([...statuses].sort()).toEqual([200, 503]);
+});
