@@ -62,6 +62,9 @@ export const outdatedEverywhere = 'outdated-everywhere';
 /** Problem code for a kubo whose datastore keeps a write error although its disk has room. */
 export const stuck = 'stuck';
 
+/** Problem code for an ipfs-cluster peer that keeps lacking pins of a connected service. */
+export const pinsetBehind = 'pinset-behind';
+
 /** Problem code for a daemon that answers, but much too slowly. */
 export const slow = 'slow';
 

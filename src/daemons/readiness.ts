@@ -3,7 +3,7 @@
  * for a no: a load balancer counts failures itself, and the supervisor waits minutes for Lotus.
  */
 import type { Answer } from '../wire/answers/answer.ts';
-import { chainProblem, type DaemonView, slow, stuck } from './api.ts';
+import { chainProblem, type DaemonView, pinsetBehind, slow, stuck } from './api.ts';
 
 /** With these problems a daemon answers, but its state is unknown or it takes no connection. */
 const disabling = ['unauthorized', 'file-limit'];
@@ -14,7 +14,7 @@ const unmetWith = new Map([
   ['leader-disconnected', 'peers'],
   ['unwritable', 'writable'],
   [stuck, 'writable'],
-  ['pinset-behind', 'synced'],
+  [pinsetBehind, 'synced'],
   [chainProblem('forked'), 'chain'],
   [chainProblem('other-network'), 'chain'],
 ]);

@@ -38,6 +38,7 @@ import { clusterSecretOf } from '../../wire/key-marks.ts';
 import { networkKeyFingerprint } from '../../wire/network-key.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import type { Restarts } from '../restarts.ts';
+import { createFailedFetches } from './failed-fetches.ts';
 import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 import { createPinsets } from './pinsets.ts';
 import { createRollingRestart } from './rolling-restart.ts';
@@ -152,7 +153,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   let record: FederationRecord | null = null;
   let own: ClusterDaemon | null = null;
   let stopped = false;
-  const peerWatch = createPeerWatch(deps);
+  const failedFetches = createFailedFetches(deps.nowMs);
+  const peerWatch = createPeerWatch({ ...deps, failsToFetch: failedFetches.isFailing });
   const rollingRestart = createRollingRestart({
     ...deps,
     coolDownMs: deps.config.daemons.coolDownMs,
@@ -325,6 +327,13 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     });
   }
 
+  async function readOutputs(): Promise<void> {
+    for (const peer of ownDaemons()) {
+      const { output } = deps.daemons().one(peer.type);
+      if (output) await failedFetches.read(peer, output);
+    }
+  }
+
   const rounds = createReconcileLoop({
     name: 'configure-federation',
     periodMs: roundMs,
@@ -341,6 +350,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
       const view = viewOf(now);
       if (view !== null && !stopped) for (const type of kinds) refresh(type, view);
       if (!stopped) rollingRestart.restartDue();
+      await readOutputs();
       return tookMs;
     },
     onFailure: (error) => deps.onFailure('a round of the ipfs-cluster federation failed', error),

@@ -12,6 +12,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
+import { pinsetBehind } from '../../daemons/api.ts';
 import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
@@ -443,10 +444,17 @@ export function createMirror(deps: MirrorDeps): Mirror {
     onFailure: (error) => deps.onFailure('a round of the ipfs-cluster mirror failed', error),
   });
 
+  /** A service that lacks pins of the others has not listed the whole pinset. */
+  function whyBehind(): string | null {
+    const problem = serviceView().finding?.problems.find(({ code }) => code === pinsetBehind);
+    return problem ? `the leader's ipfs-cluster-service is behind: ${problem.text}` : null;
+  }
+
   return {
     start: rounds.start,
     trigger: rounds.trigger,
-    catchUp: async () => (shared === undefined ? null : catchUps.ask(stop)),
+    catchUp: async () =>
+      shared === undefined ? null : ((await catchUps.ask(stop)) ?? whyBehind()),
     stop: async () => {
       aborter.abort();
       await Promise.all([rounds.stop(), importQueue.ended(), reimports.ended()]);

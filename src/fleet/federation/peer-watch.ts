@@ -5,7 +5,7 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { listOf, plural } from '../../base/words.ts';
-import type { DaemonView, Problem } from '../../daemons/api.ts';
+import { type DaemonView, type Problem, pinsetBehind } from '../../daemons/api.ts';
 import type { FederationPeer } from '../../daemons/cluster/federation.ts';
 import { restAfterListing } from '../../daemons/listing-pace.ts';
 import type { MemberHealth } from '../../health/api.ts';
@@ -29,6 +29,7 @@ export interface PeerWatchDeps {
   readonly health?: () => {
     of(peer: string): Pick<MemberHealth, 'state' | 'record' | 'recordAgeMs'>;
   } | null;
+  readonly failsToFetch?: (peer: DaemonView) => boolean;
   readonly nowMs: () => Ms;
 }
 
@@ -36,7 +37,7 @@ export interface PeerWatchDeps {
 interface Lag {
   readonly own: number;
   readonly wanted: number;
-  /** The own count has stood still below the other one for too long. */
+  /** The own count has been lower for too long. */
   readonly hasLasted: boolean;
 }
 
@@ -72,6 +73,9 @@ function connectedTo({ state, checkError, finding }: DaemonView): Set<string> | 
 
 const pinsOf = (health: Pick<MemberHealth, 'record'> | undefined): number =>
   health?.record?.figures?.cluster_pins ?? 0;
+
+const lagText = ({ own, wanted }: Lag, whose = 'a connected service'): string =>
+  `it knows ${own} of ${whose}'s ${plural(wanted, 'pin')}`;
 
 export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
   const restarts = new Map<DaemonType, LagRestart>();
@@ -125,7 +129,10 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     );
   }
 
-  /** Compares with the largest source. A count that stands still is no change in transit. */
+  /**
+   * Compares with the largest source. Changes in transit explain a lower count only while that
+   * count moves and the peer's fetches succeed.
+   */
   function lagOf(what: string, view: DaemonView, sources: readonly FederationPeer[]): Lag | null {
     const facts = view.finding?.facts;
     const own = facts?.pins_count ?? facts?.pin_count;
@@ -134,7 +141,11 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
       .sort((a, b) => pinsOf(b) - pinsOf(a));
     const wanted = pinsOf(health);
     const lacks = typeof own === 'number' && own < wanted;
-    const forMs = unchangedMs(`${view.type} ${what}`, lacks ? `${view.pid} ${own}` : null);
+    const fails = lacks && deps.failsToFetch?.(view);
+    const forMs = Math.max(
+      unchangedMs(`${view.type} ${what} still`, lacks ? `${view.pid} ${own}` : null),
+      unchangedMs(`${view.type} ${what} failing`, fails ? `${view.pid}` : null),
+    );
     if (typeof own !== 'number' || health === undefined) return null;
     const countedMs = wanted * behindMsPerPin + restAfterListing(wanted);
     const ownAgeMs = Number(facts?.counted_seconds_ago ?? 0) * 1000;
@@ -142,11 +153,28 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     return { own, wanted, hasLasted: forMs - ageMs >= behindMs };
   }
 
-  function behind(view: DaemonView, leader: readonly FederationPeer[]): Problem[] {
-    const lag = lagOf('behind', view, leader);
-    if (!lag?.hasLasted) return [];
-    const text = `it knows ${lag.own} of the leader's ${plural(lag.wanted, 'pin')}`;
-    return [{ code: 'pinset-behind', text }];
+  /** The lasting lag behind any source, unless a restart has shown this peer to be sound. */
+  function stallOf(view: DaemonView, peers: readonly FederationPeer[]): Lag | null {
+    const lag = lagOf('stalled', view, sourcesFor(view, peers));
+    if (lag === null) return null;
+    const lacking = lag.wanted - lag.own;
+    const last = restarts.get(view.type);
+    if (last !== undefined && lacking <= 0) restarts.set(view.type, { ...last, lacking: 0 });
+    // A killed service can have entries that no peer ever hears of, and no restart changes that.
+    const hasNotHelped = last !== undefined && last.pid !== view.pid && lacking <= last.lacking;
+    return lag.hasLasted && (!hasNotHelped || deps.failsToFetch?.(view)) ? lag : null;
+  }
+
+  function behind(
+    view: DaemonView,
+    peers: readonly FederationPeer[],
+    leader: string | null,
+  ): Problem[] {
+    const leaders = sourcesFor(view, peers).filter(({ peerId }) => peerId === leader);
+    const lag = lagOf('behind', view, leaders);
+    if (lag?.hasLasted) return [{ code: pinsetBehind, text: lagText(lag, 'the leader') }];
+    const stall = stallOf(view, peers);
+    return stall === null ? [] : [{ code: pinsetBehind, text: lagText(stall) }];
   }
 
   function whyRestart(
@@ -155,18 +183,13 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     coolDownMs: Ms,
   ): string | null {
     const { type, pid } = view;
-    const lag = lagOf('stalled', view, sourcesFor(view, peers));
-    if (lag === null) return null;
-    const lacking = lag.wanted - lag.own;
+    const stall = stallOf(view, peers);
+    if (stall === null) return null;
     const last = restarts.get(type);
-    if (last !== undefined && lacking <= 0) restarts.set(type, { ...last, lacking: 0 });
-    if (!lag.hasLasted) return null;
     const isRestarted = last !== undefined && last.pid !== pid;
-    // A killed service can have entries that no peer ever gets, and no restart changes that.
-    if (isRestarted && lacking <= last.lacking) return null;
     if (isRestarted && deps.nowMs() - last.atMs < coolDownMs) return null;
-    restarts.set(type, { pid, lacking, atMs: deps.nowMs() });
-    return `its pinset stays at ${lag.own} of a connected service's ${plural(lag.wanted, 'pin')}`;
+    restarts.set(type, { pid, lacking: stall.wanted - stall.own, atMs: deps.nowMs() });
+    return lagText(stall);
   }
 
   return {
@@ -188,8 +211,7 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
       const isFollower = view.type === 'ipfs_cluster_follow';
       const isApart = isFollower ? reached === 0 : reached < missing.length;
       const apartMs = view.mode === 'managed' ? managedApartMs : externalApartMs;
-      const leaders = sourcesFor(view, peers).filter(({ peerId }) => peerId === leader);
-      return [...cutOff(view, isApart ? missing : [], apartMs), ...behind(view, leaders)];
+      return [...cutOff(view, isApart ? missing : [], apartMs), ...behind(view, peers, leader)];
     },
   };
 }

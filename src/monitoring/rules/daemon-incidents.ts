@@ -88,7 +88,11 @@ const daemonRemedies = new Map([
     'daemon-cut-off',
     'Open that port between the machines, and check that they use the same key or secret.',
   ],
-  ['daemon-pinset-behind', 'Check its disk, its log and which peers it trusts.'],
+  [
+    'daemon-pinset-behind',
+    'The agent restarts it, unless healing is off or the cluster is paused. If that does not ' +
+      'help, check its disk, its log and which peers it trusts.',
+  ],
   ...workRemedies,
   ['daemon-problem-lasts', null],
 ]);

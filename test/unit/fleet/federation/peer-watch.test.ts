@@ -22,6 +22,7 @@ const calm = {
   pins: { a: 5, b: 5, c: 5, d: 5 },
   countedSecondsAgo: 0,
   pid: 1,
+  failsToFetch: false,
   mode: 'managed' as DaemonView['mode'],
 };
 
@@ -47,6 +48,7 @@ function open() {
   const watch = createPeerWatch({
     node: () => ({ self: 'a', directory: { nameOf: String } }),
     health: () => ({ of: (peer) => ({ state: 'alive', record: recordOf(peer), recordAgeMs: 0 }) }),
+    failsToFetch: () => now.failsToFetch,
     nowMs: () => nowMs,
   });
   return (change: Partial<Omit<typeof calm, 'pins'>> = {}, pins = {}) => {
@@ -90,14 +92,30 @@ test('a peer whose count stands still during writes is behind, and needs a resta
   expect(round({}, { b: 6 })).toEqual(fine);
   expect(round({}, { b: 9 })).toEqual({
     problems: ["it knows 5 of the leader's 9 pins"],
-    restart: "its pinset stays at 5 of a connected service's 9 pins",
+    restart: "it knows 5 of a connected service's 9 pins",
   });
 });
 
-test("lacking the pins of another service than the leader's needs only a restart", () => {
+test("a peer is also behind another service than the leader's, until a restart has not helped", () => {
   const round = open();
+  const text = "it knows 5 of a connected service's 6 pins";
   round({}, { c: 6 });
-  expect(round()).toEqual({ problems: [], restart: expect.stringContaining('6 pins') });
+  expect(round()).toEqual({ problems: [text], restart: text });
+  expect([round({ pid: 2 }), round(), round()]).toEqual([fine, fine, fine]);
+  expect(round({ failsToFetch: true }).problems).toEqual([text]);
+});
+
+test('a count that moves is behind only while the fetches fail', () => {
+  const round = open();
+  const write = (a: number, failsToFetch: boolean) => round({ failsToFetch }, { a, c: a + 10 });
+  expect([write(6, false), write(7, false), write(8, true)]).toEqual([fine, fine, fine]);
+  const text = "it knows 9 of a connected service's 19 pins";
+  expect(write(9, true)).toEqual({ problems: [text], restart: text });
+});
+
+test('failed fetches mean nothing while the peer has as many pins as the others', () => {
+  const round = open();
+  expect([round({ failsToFetch: true }), round(), round()]).toEqual([fine, fine, fine]);
 });
 
 test.for([

@@ -74,6 +74,16 @@ test('a catch-up without a service says why it has failed', async () => {
   expect(await mirror.catchUp()).toBe("the leader's ipfs-cluster-service is stopped");
 });
 
+test('a catch-up fails while the service is behind, and takes in what that service has', async () => {
+  const fleet = await setUp(1);
+  const { mirror, daemon } = await mirrorOf(fleet);
+  const problems = [{ code: 'pinset-behind', text: 'it lacks pins' }];
+  Object.assign(daemon, { finding: { problems } });
+  fleet.services[0].pin(cidOf(1));
+  expect(await mirror.catchUp()).toBe("the leader's ipfs-cluster-service is behind: it lacks pins");
+  expect(fleet.ours()).toContain(cidOf(1));
+});
+
 test('a catch-up waits for a service that is starting', async () => {
   const fleet = await setUp(1);
   const { mirror, daemon } = await mirrorOf(fleet);
