@@ -375,7 +375,8 @@ export interface PlainOperations extends PlainReads {
    * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.
    * Throws `damaged` if the copy is damaged, became so during the read or is not repaired yet, and
    * `not-found` if there is no copy. It never relies on a read that began before known damage.
-   * With a `pass`, it skips the blocks that this pass has read for other pins.
+   * With a `pass`, it skips the blocks that this pass has read for other pins, and does not read a
+   * copy with known damage.
    */
   verify(cid: CidText, pass?: ScrubPass): Promise<BlockCount>;
   /**

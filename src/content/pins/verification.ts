@@ -103,6 +103,28 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
     return { blocks: keys.size, bytes };
   }
 
+  const unrepaired = ({ cid, state }: PinRow): AgentError =>
+    new AgentError('damaged', `${cid} is ${state} here, and not repaired yet`);
+
+  /** The repair and the list of lost paths trust the blocks that have not failed, so read those. */
+  async function rereadDamaged(row: PinRow): Promise<never> {
+    const walk = createDagWalk(parseCid(row.cid, 'cid'));
+    for await (const { cid } of walk.steps(deps.signal)) {
+      current(row);
+      const bytes = await verifiedBlocks.read(blockKey(cid));
+      deps.onRehash?.();
+      const below = bytes === null ? [] : validLinks(cid, bytes);
+      if (typeof below !== 'string') walk.descend(below);
+    }
+    throw unrepaired(row);
+  }
+
+  function joined(id: string, begin: () => Promise<BlockCount>): Promise<BlockCount> {
+    const read = reading.get(id) ?? begin().finally(() => reading.delete(id));
+    reading.set(id, read);
+    return read;
+  }
+
   /**
    * Verifying a large pin can outlast the caller's timeout, so a repeated call joins the read. It
    * starts a new one if the copy has changed or any damage was found since that read began.
@@ -110,13 +132,13 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
   return async (cid: CidText, pass?: ScrubPass): Promise<BlockCount> => {
     const stamp = pass === undefined ? null : links.stampOf(pass);
     const known = table.find(cidText(parseCid(cid, 'cid')));
-    if (known !== null && known.state !== 'pinned' && table.wasComplete(known.id))
-      throw new AgentError('damaged', `${cid} is ${known.state} here, and not repaired yet`);
+    if (known !== null && known.state !== 'pinned' && table.wasComplete(known.id)) {
+      if (pass !== undefined) throw unrepaired(known);
+      return joined(`${known.cid} damaged`, () => rereadDamaged(known));
+    }
     const row = pinnedRow(table, cid);
     const id = [row.cid, row.sinceMs, verifiedBlocks.damageCount(), stamp].join(' ');
-    const read = reading.get(id) ?? reread(row, stamp).finally(() => reading.delete(id));
-    reading.set(id, read);
-    return read;
+    return joined(id, () => reread(row, stamp));
   };
 }
 

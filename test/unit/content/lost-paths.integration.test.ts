@@ -29,6 +29,9 @@ async function storeOf(name: string, files: Record<string, string | Uint8Array>)
     at: (...names: string[]) => resolvePath(CID.parse(cid), names, load),
     linksOf: async (block: CID) => decode(await load(block)).Links,
     lost: (withinMs = 60_000) => engine.lostPaths(cid, withinMs),
+    verify: () => engine.verify(cid),
+    /** The store does not learn of this damage. */
+    rot: (block: CID) => embeddedBlocks(dir).overwrite(block, 'rotten'),
     async damage(...blocks: CID[]): Promise<void> {
       for (const block of blocks) {
         embeddedBlocks(dir).overwrite(block, 'rotten');
@@ -49,6 +52,16 @@ test('a lost leaf names each file that has it, and a lost folder only itself', a
   expect(await lost()).toMatchObject({ paths: ['/a', '/b/c', '/d', '/large'], isComplete: true });
   await damage(await at());
   expect(await lost()).toMatchObject({ paths: ['/'], isComplete: true });
+});
+
+test('verifying a copy with known damage finds the rest of its damage', async () => {
+  const files = { a: 'a', 'deep/b': 'b', intact: 'i', large: bytesOf(2, 3e6) };
+  const { at, linksOf, rot, damage, verify, lost } = await storeOf('rotting', files);
+  rot(await at('deep', 'b'));
+  rot(present((await linksOf(await at('large')))[1], 'a leaf').Hash);
+  await damage(await at('a'));
+  await expect(verify()).rejects.toMatchObject({ code: 'damaged' });
+  expect(await lost()).toMatchObject({ paths: ['/a', '/deep/b', '/large'], isComplete: true });
 });
 
 test('in a sharded folder, the search is bounded in count and time', async () => {
