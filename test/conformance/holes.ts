@@ -67,6 +67,14 @@ export async function checkHoles(engine: ContentEngine, disk: Disk): Promise<voi
   await engine.prepare({ cid: lost.cid, blocks: [lost], lease });
   await statusOf(last).toMatchObject({ state: 'pinned', blocks: 6 });
   expect(await engine.verify(last.cid)).toMatchObject({ blocks: 6 });
+
+  // The second verification begins on a copy whose damage is already known.
+  for (const { cid } of [lost, old]) {
+    disk.remove(cid);
+    await expect(engine.verify(last.cid)).rejects.toMatchObject({ code: 'damaged' });
+  }
+  expect((await engine.lostPaths(last.cid, 30_000)).holes).toEqual([lost.cid, old.cid].sort());
+  expect(intact.filter(({ cid }) => !disk.has(cid))).toEqual([old]);
   for (const { cid } of [last, lost]) await engine.unpin(cid);
   await engine.collectGarbage();
 }
