@@ -149,7 +149,7 @@ tracing:
 # For `bellwether update`; see docs/upgrade.md. There is no default source.
 update:
   # source: { git: https://git.example.org/bellwether.git, ref: stable } # a branch, tag or commit
-  # source: { file: https://example.org/bellwether-0.7.0.tgz, sha256: HEX } # a URL or a path
+  # source: { file: https://example.org/bellwether-0.8.0.tgz, sha256: HEX } # a URL or a path
   readyMs: 120000 # how long a new release may take to become ready
   settleMs: 10000 # how long it must then stay ready
   allowDowntime: false # true: update a cluster of two voters, which accepts no writes meanwhile

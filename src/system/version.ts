@@ -5,4 +5,4 @@
 declare const __BELLWETHER_VERSION__: string;
 
 export const version: string =
-  typeof __BELLWETHER_VERSION__ === 'string' ? __BELLWETHER_VERSION__ : '0.7.0-dev';
+  typeof __BELLWETHER_VERSION__ === 'string' ? __BELLWETHER_VERSION__ : '0.8.0-dev';

@@ -12,7 +12,7 @@ import { type Declared, peerId } from './fields.ts';
 import { certificateSchema, roles } from './member.ts';
 
 /** The newest state that this program understands. `features.ts` maps releases to states. */
-export const stateVersionKnown = 5;
+export const stateVersionKnown = 6;
 
 /**
  * What a node must understand to apply entries under this configuration. Raised by an entry, once

@@ -3,7 +3,7 @@ import { AgentError } from '../base/error.ts';
 import { isOlder } from '../base/version-order.ts';
 
 /** The state version with which the log records that every member has reached a release. */
-const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3, '0.6': 4, '0.7': 5 } as const;
+const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3, '0.6': 4, '0.7': 5, '0.8': 6 } as const;
 export type Release = keyof typeof stateVersions;
 const releases = Object.keys(stateVersions) as Release[];
 

@@ -10,6 +10,7 @@ export const releasedCommits = {
   '0.4.0': '27eccfe7',
   '0.5.0': 'd455cfe3',
   '0.6.0': '9d01df4c',
+  '0.7.0': 'e37d2945',
 } as const;
 
 export type Released = keyof typeof releasedCommits;
