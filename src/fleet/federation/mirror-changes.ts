@@ -1,7 +1,7 @@
 /**
  * The mirror's changes to ipfs-cluster, one pin at a time. The service has no conditional write: a
  * new pin replaces the old one, whoever created it. So each change reads the pin just beforehand
- * and leaves it alone if the mirror did not create it.
+ * and leaves it alone if someone else has made or changed it meanwhile.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -90,6 +90,10 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     if (entry !== null) record?.(entry);
     return entry;
   }
+
+  /** Asked just before a write. A user may have changed the entry during any wait before it. */
+  const mayReplace = async (to: MirrorTarget, known: ClusterAllocation): Promise<boolean> =>
+    isDeepStrictEqual(await readPin(to, known.cid), known) && mayChange(to.node);
 
   /** Returns the entry that it has written, if any. */
   async function post(to: MirrorTarget, wanted: Wanted): Promise<ClusterAllocation | null> {
@@ -226,12 +230,10 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     wanted: Wanted,
     options: ClusterAllocation = known,
   ): Promise<boolean> {
-    const { client, node } = to;
+    const { client } = to;
     const { peers } = wanted;
     const moving = movingPin(options, peers.length);
-    // A user may have changed it since it was listed, for example during a proof.
-    const mayWrite = async (): Promise<boolean> =>
-      isDeepStrictEqual(await readPin(to, known.cid), known) && mayChange(node);
+    const mayWrite = (): Promise<boolean> => mayReplace(to, known);
     if (!(await mayWrite())) return false;
     if (dropsPeer(known, wanted))
       return ask((signal) => reallocate(client, { moving, peers, mayWrite }, signal));
@@ -294,7 +296,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     if (move !== null && !(await mayMove(to, known, move))) return null;
     await deps.announceChange(known.cid);
     if (move !== null && !(await setPeers(to, known, move, withMark(shown, known)))) return null;
-    if (!(await mayChange(node))) return null;
+    if (!(await (move === null ? mayReplace(to, known) : mayChange(node)))) return null;
     const marked = withMark(shown, known);
     const written = await ask((signal) => repin(client, marked, move?.peers ?? [], signal));
     const min = shown.replication_factor_min;
@@ -302,11 +304,12 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     return written;
   }
 
-  /** Unpins a shared pin, whoever made it. Returns whether it did. */
-  async function unpinShared({ client, node }: MirrorTarget, cid: string): Promise<boolean> {
+  /** Unpins this entry, whoever made it, and no later one. Returns whether it did. */
+  async function unpinShared(to: MirrorTarget, known: ClusterAllocation): Promise<boolean> {
+    const { cid } = known;
     await deps.announceChange(cid);
-    if (!(await mayChange(node))) return false;
-    await ask((signal) => unpin(client, cid, signal));
+    if (!(await mayReplace(to, known))) return false;
+    await ask((signal) => unpin(to.client, cid, signal));
     deps.event('cluster-unpin', { cid });
     return true;
   }
@@ -314,7 +317,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   /** Unpins the mirror's twin of a pin, once the peers of that pin have it in their kubos. */
   const removeTwin = async (
     to: MirrorTarget,
-    twin: string,
+    twin: ClusterAllocation,
     kept: ClusterAllocation,
   ): Promise<boolean> =>
     (await ask((signal) => isPinnedEverywhere(to.client, kept.cid, signal))) &&

@@ -191,8 +191,8 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     if ((isSame && move === null && twin === undefined) || !round.mayChange(known.cid)) return [];
     if (!(await isCurrent(round, known.cid, []))) return [];
     if (isSame && move === null) {
-      const { cid } = present(twin, 'the twin');
-      if (await change.removeTwin(to, cid, theirs)) there.set(cid, null);
+      const entry = present(twin, 'the twin');
+      if (await change.removeTwin(to, entry, theirs)) there.set(entry.cid, null);
       return [];
     }
     const written = await change.rewrite(to, theirs, shown, move);
@@ -203,9 +203,9 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     const { to, there } = round;
     if (known.removedAtMs === null || !round.mayChange(known.cid)) return [];
     if (!(await isCurrent(round, known.cid, []))) return [];
-    for (const { cid } of there.entries(known.cid).filter((each) => !isPart(each))) {
-      if (!(await change.unpinShared(to, cid))) return [];
-      there.set(cid, null);
+    for (const entry of there.entries(known.cid).filter((each) => !isPart(each))) {
+      if (!(await change.unpinShared(to, entry))) return [];
+      there.set(entry.cid, null);
     }
     return rowAfterRemoval(known);
   }

@@ -81,6 +81,8 @@ export function createSharedFleet(options: FleetOptions = {}) {
     away: new Set<Service>(),
     /** Runs while the leader waits for the other services' answers. */
     whileAsking: (_cids: readonly string[]): unknown => null,
+    /** Runs while the leader waits for the members to note a change that it is about to make. */
+    whileAnnouncing: (_cid: string): unknown => null,
   };
   function tick(): number {
     world.wallMs += world.tickMs;
@@ -147,7 +149,7 @@ export function createSharedFleet(options: FleetOptions = {}) {
         daemons: () => ({ one: () => ({ endpoint: () => null }) }) as unknown as Daemons,
         record: () => record,
         car: async function* () {},
-        announceChange: async () => undefined,
+        announceChange: async (cid) => void world.whileAnnouncing(cid),
         capacity: { lacking: () => null },
         proofs: { prove: async () => true },
         sightings,

@@ -1,11 +1,14 @@
 /**
  * Clients pin and unpin on both sides while the services lag and forget. A pin that was added here
  * goes only if a client has removed it since, and one that was removed here does not come back.
+ * A pin that a client makes in ipfs-cluster while the leader waits for the members is left as it is.
  */
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
+import { type ClusterAllocation, unpin } from '../../../../src/daemons/cluster/rest.ts';
 import { testSeed } from '../../../seed.ts';
+import type { Service } from './crdt-services.ts';
 import { cidOf, createSharedFleet, type FleetOptions } from './shared-fleet.ts';
 
 const histories = 150;
@@ -35,6 +38,27 @@ async function runHistory(number: number, plants: Plants = {}) {
     acknowledged.delete(cid);
   }
 
+  /** The pins that the leader has removed or replaced, although they were newer than its plan. */
+  const overrun: string[] = [];
+
+  function pinThere(service: Service, cid: string): ClusterAllocation {
+    world.tickMs = 1000;
+    const entry = service.pin(cid, { name: `pin ${world.wallMs}` });
+    pinnedThereMs.set(cid, world.wallMs);
+    removed.delete(cid);
+    return entry;
+  }
+
+  /** In this round, a client pins each CID whose change the leader has to wait with. */
+  async function slowRound(): Promise<void> {
+    const { service } = fleet.leader();
+    const late = new Map<string, ClusterAllocation>();
+    world.whileAnnouncing = (cid) => late.set(cid, pinThere(service, cid));
+    await fleet.round();
+    world.whileAnnouncing = () => null;
+    for (const [cid, { name }] of late) if (service.get(cid)?.name !== name) overrun.push(cid);
+  }
+
   async function step(): Promise<void> {
     const cid = prng.pick(cids);
     const service = prng.pick(services);
@@ -46,12 +70,8 @@ async function runHistory(number: number, plants: Plants = {}) {
       acknowledged.add(cid);
       removed.delete(cid);
     } else if (kind < 5) remove(cid);
-    else if (kind < 6) {
-      world.tickMs = 1000;
-      service.pin(cid, { name: `pin ${world.wallMs}` });
-      pinnedThereMs.set(cid, world.wallMs);
-      removed.delete(cid);
-    } else if (kind < 8) {
+    else if (kind < 6) pinThere(service, cid);
+    else if (kind < 8) {
       if (service.unpin(cid) !== null) acknowledged.delete(cid);
     } else if (kind < 9) service.kill(prng.int(5));
     else if (kind < 10) for (const each of services) each.kill(prng.int(5));
@@ -62,6 +82,7 @@ async function runHistory(number: number, plants: Plants = {}) {
     else if (kind < 18) service.hear(prng.pick(services), 1 + prng.int(4));
     else if (kind < 21) fleet.spread();
     else if (kind < 26) await fleet.witnessPass(prng.int(3));
+    else if (kind === 38) await slowRound();
     else if (kind === 39) world.away = new Set(services.filter(() => prng.chance(0.4)));
     else {
       world.losesRows = kind < 28;
@@ -73,6 +94,7 @@ async function runHistory(number: number, plants: Plants = {}) {
   function brokenRule(): string | null {
     const lost = [...acknowledged].find((cid) => !fleet.ours().includes(cid));
     if (lost !== undefined) return `history ${number} lost ${lost}`;
+    if (overrun.length > 0) return `history ${number} overran a newer pin of ${overrun[0]}`;
     const back = [...removed].find((cid) => fleet.ours().includes(cid));
     return back === undefined ? null : `history ${number} brought ${back} back`;
   }
@@ -127,6 +149,18 @@ const bugs: Record<string, Plants> = {
   },
   'a mark covers rows that are still to come': {
     plantInWitness: ({ appliedIndex }) => ({ appliedIndex: () => appliedIndex() + 10 }),
+  },
+  'an unpin does not read the entry again after its wait': {
+    plant: ({ change }) => ({
+      change: {
+        ...change,
+        unpinShared: async (to, entry) => {
+          if (await change.unpinShared(to, entry)) return true;
+          await unpin(to.client, entry.cid, AbortSignal.any([]));
+          return true;
+        },
+      },
+    }),
   },
   'a row goes with its pin': {
     plantInRows: (known) => (known.pin === null ? withoutRow(known) : known),
