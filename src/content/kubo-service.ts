@@ -1,7 +1,7 @@
 /**
- * Adds to the content service what only a store in kubo needs: removing our pins, the audit, the
- * measurement of free space, and the state of the copies while kubo is down. They are then reported
- * as unavailable, and the table is left as it is.
+ * Adds to the content service what only a store in kubo needs: making and removing our pins, the
+ * audit, the measurement of free space, and the state of the copies while kubo is down. They are
+ * then reported as unavailable, and the table is left as it is.
  */
 
 import type { CidText, Ms } from '../base/brand.ts';
@@ -46,6 +46,8 @@ export function withKubo(
   let auditAtMs = 0;
   /** Until then, audits don't rest for the number of pins. */
   let alertUntilMs = 0;
+  /** The copies that lacked our own pin at the last audit. */
+  let exposed: readonly CidText[] = [];
   const sweepsApartMs = auditsPerSweep * auditMs;
 
   function shown(status: PinStatus): PinStatus {
@@ -71,6 +73,26 @@ export function withKubo(
       if (await keeper.isKept(parseCid(cid, 'cid'))) runner.pin([cid]);
     });
 
+  const unpinIfRemoved = (cid: CidText): Promise<void> =>
+    runner.exclusively(cid, async () => {
+      if (table.find(cid) === null) await keeper.unpin(parseCid(cid, 'cid'));
+    });
+
+  /** kubo walks each copy, which may take hours in all. One that fails holds up no other. */
+  async function secureExposed(): Promise<undefined> {
+    const cids = exposed;
+    exposed = [];
+    let failure: unknown;
+    for (const cid of cids) {
+      if (kubo.link().state !== 'up') return;
+      await storage.secure(cid).catch((thrown: unknown) => {
+        failure ??= thrown;
+      });
+      if (table.find(cid) === null) await unpinIfRemoved(cid);
+    }
+    if (failure !== undefined) throw failure;
+  }
+
   /** Blocks that no pin protects may disappear at any moment, so they prove nothing. */
   async function whileKept<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
     const root = parseCid(cid, 'cid');
@@ -89,6 +111,13 @@ export function withKubo(
     throw isLoss ? collectedError(thrown.message) : thrown;
   }
 
+  const securing = createReconcileLoop({
+    name: 'pin-exposed-copies',
+    periodMs: auditMs,
+    sleeps: () => true,
+    run: secureExposed,
+    onFailure,
+  });
   const rounds = createReconcileLoop({
     name: 'audit-kubo-pins',
     periodMs: Math.min(roundMs, auditMs),
@@ -98,7 +127,9 @@ export function withKubo(
       const begunMs = performance.now();
       if (begunMs < auditAtMs) return;
       auditAtMs = begunMs + auditMs;
-      const { listed, isClean } = await storage.audit(onStray);
+      const { listed, isClean, ...found } = await storage.audit(onStray);
+      exposed = found.exposed;
+      if (exposed.length > 0) securing.trigger();
       const pauseMs = pauseFactor * (performance.now() - begunMs);
       const restMs = isClean && begunMs >= alertUntilMs ? restAfterListing(listed) : 0;
       auditAtMs = Math.max(auditAtMs, begunMs + Math.max(pauseMs, restMs));
@@ -111,6 +142,7 @@ export function withKubo(
     run: () => storage.sweep(sweepsApartMs).then(() => undefined),
     onFailure,
   });
+  securing.start();
   rounds.start();
   sweeps.start();
 
@@ -146,9 +178,7 @@ export function withKubo(
       kubo.assertUp();
       // After a crash between the two steps, the audit enters the pin again.
       await service.unpin(cid);
-      await runner.exclusively(cidText(root), async () => {
-        if (table.find(cidText(root)) === null) await keeper.unpin(root);
-      });
+      await unpinIfRemoved(cidText(root));
     },
     pins: (after, limit) => service.pins(after, limit).map(shown),
     pinsOf: (cids) => service.pinsOf(cids).map(shown),
@@ -171,7 +201,7 @@ export function withKubo(
     stop: async () => {
       changes += 1;
       kubo.setLink({ state: 'down', why: 'content is stopping' });
-      await Promise.all([rounds.stop(), sweeps.stop()]);
+      await Promise.all([rounds.stop(), securing.stop(), sweeps.stop()]);
       await service.stop();
     },
   };

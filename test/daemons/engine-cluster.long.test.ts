@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
+import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
 import { runExecutable } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { nodeBinary } from '../e2e/program.ts';
@@ -56,8 +57,6 @@ describe('agents', () => {
       await poll(() => ctlStates(api, cid)).toEqual(['pinned', 'pinned', 'remote']);
     }
     expect(await user.ipfs('master-1', 'cat', added)).toBe('hello'.repeat(1000));
-    for (const name of names)
-      await poll(async () => (await user.kuboPins(name)).join()).not.toContain('bellwether:');
 
     for (const cid of [...cids, added]) await user.unpin('master-2', cid);
     for (const cid of [...cids.map(v1), added])
@@ -106,8 +105,7 @@ describe('agents', () => {
     await cluster.leader();
     const cid = await addFile(cluster, 'master-1', 'hello', { min: 1, max: 1 });
     await poll(() => ctlStates(peer.url, cid)).toEqual(['pinned']);
-    await poll(() => kubo.ipfs('pin', 'ls', '--names')).not.toContain('bellwether:');
-    await kubo.ipfs('pin', 'rm', cid);
+    await kubo.ipfs('pin', 'rm', cid, `${wrapperOf(parseCid(cid, 'cid'))}`);
     await poll(() => kubo.ipfs('pin', 'ls')).toContain(`${cid} recursive`);
     await userOf(cluster).unpin('master-1', cid);
     await poll(() => kubo.ipfs('pin', 'ls')).not.toContain(cid);

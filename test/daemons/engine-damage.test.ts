@@ -86,7 +86,7 @@ describe.each([
     const { engine, plain, rpc, fileOf } = store;
     const cid = await add(plain, 6, 2_200_000);
     await pinHere(engine, cid);
-    // The cluster's peer pins the root, and the agent then removes its own pin.
+    // The cluster's peer pins the root too.
     if (name === 'ipfs-cluster') await rpc(`pin/add?arg=${cid}`);
     const blocks = await store.blocksOf(cid);
     const before = blocks.map((block) => readFileSync(fileOf(block), 'base64'));

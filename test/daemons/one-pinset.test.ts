@@ -2,7 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
 import { openUserPinFile } from '../../src/daemons/kubo/user-pin-file.ts';
 import { userOf } from './engine-cluster.ts';
 import { startKubo, startService } from './foreign-daemons.ts';
@@ -42,6 +44,33 @@ afterAll(() => fleet.cluster.end());
 test('a pinset that has vanished is made again, also after an add', async () => {
   await whileStopped(() => fleet.wipePinset(node));
   await add('three');
+  await expectAllFiles();
+});
+
+test("an unpin and a collection that the agent can't answer leave its copies whole", async () => {
+  const user = userOf(fleet.cluster);
+  const cids = [...files.keys()];
+  const [older = ''] = cids;
+  const wrapper = `${wrapperOf(CID.parse(older))}`;
+  // Release 0.7 leaves a copy with only the peer's pin.
+  await poll(() => user.kuboPins(node)).toEqual(expect.arrayContaining(cids));
+  await user.ipfs(node, 'pin', 'rm', wrapper);
+  await poll(async () => (await user.kuboPins(node)).join()).toContain(`${wrapper} bellwether:`);
+  const { events } = await fleet.withClient(node, (client) => client.listEvents({ limit: 1000 }));
+  expect(events.filter(({ type }) => type === 'content-pin-lost')).toEqual([]);
+
+  const url = (await fleet.cluster.daemon(node, service))?.url;
+  await fleet.cluster.signal(node, 'SIGSTOP');
+  try {
+    for (const cid of cids) await fetch(`${url}/pins/${cid}`, { method: 'DELETE' });
+    await poll(async () => (await user.kuboPins(node)).filter((pin) => files.has(pin))).toEqual([]);
+    expect((await fetch(`${url}/ipfs/gc`, { method: 'POST' })).status).toBe(200);
+    for (const [cid, text] of files)
+      expect(await user.ipfs(node, 'cat', '--offline', cid)).toBe(text);
+    for (const cid of cids) await fetch(`${url}/pins/${cid}`, { method: 'POST' });
+  } finally {
+    await fleet.cluster.signal(node, 'SIGCONT');
+  }
   await expectAllFiles();
 });
 

@@ -12,6 +12,7 @@ import type { BlockLinks } from '../../stores/block-links.ts';
 import { isUnreadable, type KuboApi } from '../../stores/kubo/kubo-api.ts';
 import { collectedError } from '../../stores/kubo/kubo-blocks.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
+import type { NodeFigures } from '../../stores/node-id.ts';
 import type { DagTrace } from '../dag-trace.ts';
 
 /** kubo reports its progress twice a second. */
@@ -26,8 +27,13 @@ export interface KeepDeps {
   readonly onAbsent: (key: BlockKey) => void;
 }
 
+/** The DAG: its new nodes, and the nodes or pins whose blocks the table has linked already. */
+type StoredDag = Pick<DagTrace, 'root' | 'nodes'> & {
+  readonly whole: readonly Pick<NodeFigures, 'id'>[];
+};
+
 /** Yields the keys of the whole DAG in groups, the new ones first. */
-async function* keyGroupsOf({ links }: KeepDeps, trace: DagTrace): AsyncGenerator<BlockKey[]> {
+async function* keyGroupsOf({ links }: KeepDeps, trace: StoredDag): AsyncGenerator<BlockKey[]> {
   const keys: BlockKey[] = [];
   for (const { key } of trace.nodes) if (keys.push(key) === askedMax) yield keys.splice(0);
   for (const { id } of trace.whole) {
@@ -41,7 +47,11 @@ async function* keyGroupsOf({ links }: KeepDeps, trace: DagTrace): AsyncGenerato
 }
 
 /** `base` is a complete copy that shares blocks with the DAG. */
-export async function keepStored(deps: KeepDeps, trace: DagTrace, base: CID | null): Promise<void> {
+export async function keepStored(
+  deps: KeepDeps,
+  trace: StoredDag,
+  base: CID | null,
+): Promise<void> {
   const ended = new AbortController();
   const { signal } = ended;
   let steps = 0;

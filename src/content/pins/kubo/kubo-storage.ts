@@ -11,7 +11,7 @@ import { present } from '../../../base/assert.ts';
 import type { CidText } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { createMutex } from '../../../system/mutex.ts';
-import { type BlockKey, cidOfKey, wantedCid } from '../../formats/cid-text.ts';
+import { type BlockKey, cidOfKey, parseCid, wantedCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
@@ -51,10 +51,7 @@ export function openKuboStorage(
   options: EmbeddedOptions,
   { engine, pinName, userPinsIn, auditMs = auditMsDefault }: KuboOptions,
 ) {
-  const keeper =
-    engine === 'ipfs-cluster'
-      ? createClusterKeeper(kubo, pinName, (root): boolean => isState(root.toV1().toString()))
-      : createPinKeeper(kubo, pinName);
+  const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
   const space = createKuboSpace(kubo);
   let made: KuboBlocks | undefined;
   const inner = openStorage(
@@ -78,8 +75,6 @@ export function openKuboStorage(
   );
   const blocks = present(made, "kubo's blocks");
   const queries = createTableQueries(inner.db, inner.links);
-  const stateLease = inner.db.sql.prepare('SELECT 1 FROM leases WHERE cid = ? AND at_index > 0');
-  const isState = (cid: CidText): boolean => stateLease.get(cid) !== undefined;
   /** Recent adds that have ended. The last writes of a failed one may still arrive. */
   const ended = new Set<number>();
   const largeRemovals = createMutex();
@@ -121,6 +116,7 @@ export function openKuboStorage(
     },
   });
   const { requeue } = damage;
+  const keeping = { kubo, keeper, links: inner.links, onAbsent: damage.onAbsent };
   const repair = createBlockRepair({ ...inner, kubo, keeper, pinName, holds, queries, requeue });
 
   function hold(gcLease: number, key: BlockKey): void {
@@ -213,7 +209,6 @@ export function openKuboStorage(
       const cid = queries.cidOf(id);
       if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');
       const base = wantedCid(inner.table.baseOf(trace)?.cid ?? '');
-      const keeping = { kubo, keeper, links: inner.links, onAbsent: damage.onAbsent };
       await sweeper.writing(() => keepStored(keeping, trace, base));
       const lostKey = (): BlockKey | undefined =>
         trace.nodes.find(({ key }) => !inner.store.has(key))?.key;
@@ -226,6 +221,14 @@ export function openKuboStorage(
       if (row !== null) requeue(row, `damaged: block ${lost} was lost while the pin was recorded`);
     },
   };
+
+  /** Gives a complete copy our own pin, unless it has that. The copy counts meanwhile. */
+  async function secure(cid: CidText): Promise<void> {
+    const row = table.find(cid);
+    if (row?.state !== 'pinned') return;
+    const dag = { root: parseCid(cid, 'cid'), nodes: [], whole: [{ id: parentOfPin(row.id) }] };
+    await sweeper.writing(() => keepStored(keeping, dag, null));
+  }
 
   /** Removes a pin. Its blocks stay in kubo for as long as they stay in the table. */
   function remove(id: number): Promise<void> {
@@ -264,6 +267,7 @@ export function openKuboStorage(
     table,
     keeper,
     audit,
+    secure,
     reclaim,
     onFailure,
     onVanished: damage.onVanished,

@@ -1,7 +1,8 @@
 /**
  * Compares kubo's pins with the pin table. A copy whose pin has vanished is fetched and pinned
  * again. One of our pins that the table lacks is entered there, so that the catalog decides about
- * it. An incomplete list changes nothing, and each difference is confirmed before it counts.
+ * it. A copy that only ipfs-cluster's pin protects is to get ours. An incomplete list changes
+ * nothing, and each difference is confirmed before it counts.
  */
 
 import { CID } from 'multiformats/cid';
@@ -13,7 +14,7 @@ import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { PinTable } from '../pin-table.ts';
 import { pinPages } from '../pin-table.ts';
 
-/** The most pins that one audit enters or tidies. */
+/** The most pins that one audit enters, and the most that it asks for. */
 const changesMax = 10_000;
 
 export interface AuditDeps {
@@ -29,15 +30,18 @@ export interface AuditDeps {
 export interface Audit {
   /** The number of pins in kubo. */
   readonly listed: number;
-  /** No pin had vanished, and none was missing from the table. */
+  /** Some of the copies that lack our own pin, although another one protects them. */
+  readonly exposed: readonly CidText[];
+  /** Every copy had our pin, and no pin was missing from the table. */
   readonly isClean: boolean;
 }
 
 export async function auditPins(deps: AuditDeps): Promise<Audit> {
   const { keeper, table } = deps;
   const kept = new Set<number>();
+  const owned = new Set<number>();
   const strays: CidText[] = [];
-  const untidy: CID[] = [];
+  const exposed: CidText[] = [];
   let listed = 0;
   let vanished = 0;
   await deps.kubo.eachPin((text, name) => {
@@ -46,22 +50,20 @@ export async function auditPins(deps: AuditDeps): Promise<Audit> {
     if (!keeper.counts(pinned, name)) return;
     const cid = cidText(rootOfKuboPin(pinned));
     const row = table.find(cid);
-    if (row !== null) kept.add(row.id);
-    if (name !== deps.pinName || strays.length + untidy.length >= changesMax) return;
-    if (row === null) strays.push(cid);
-    else if (keeper.tidy !== undefined) untidy.push(pinned);
+    if (row !== null) (keeper.isOwn(pinned, name) ? owned : kept).add(row.id);
+    else if (name === deps.pinName && strays.length < changesMax) strays.push(cid);
   });
   for (const page of pinPages(table)) {
     for (const { cid } of page) {
       const row = table.find(cid);
-      if (row?.state !== 'pinned' || kept.has(row.id)) continue;
-      if (await keeper.isKept(parseCid(cid, 'cid'))) continue;
-      vanished += 1;
-      deps.onVanished(cid);
+      if (row?.state !== 'pinned' || owned.has(row.id)) continue;
+      if (!kept.has(row.id) && !(await keeper.isKept(parseCid(cid, 'cid')))) {
+        vanished += 1;
+        deps.onVanished(cid);
+      } else if (exposed.length < changesMax) exposed.push(cid);
     }
     await new Promise(setImmediate);
   }
   for (const cid of strays) if (wantedCid(cid) !== null) await deps.onStray(cid);
-  for (const pinned of untidy) await keeper.tidy?.(pinned);
-  return { listed, isClean: vanished + strays.length === 0 };
+  return { listed, exposed, isClean: vanished + strays.length + exposed.length === 0 };
 }

@@ -19,18 +19,19 @@ import type { KuboApi, Pinning } from './kubo-api.ts';
 export interface PinKeeper {
   /** Whether this recursive pin in kubo protects one of our copies. */
   counts(pinned: CID, name: string): boolean;
+  /** Whether it is the pin that `keep` makes, which nobody else removes. */
+  isOwn(pinned: CID, name: string): boolean;
+  /** Whether any pin of the root protects the copy at this moment. */
   isKept(root: CID): Promise<boolean>;
   /** The CID to put our pin on; null if we have one. */
   target(root: CID): Promise<CID | null>;
   /**
-   * Pins the root, whose blocks must be in kubo, unless it is kept already. If we have a pin of
+   * Pins the root, whose blocks must be in kubo, unless we have our pin. If we have a pin of
    * `base`, kubo walks only the difference.
    */
   keep(root: CID, how: Pinning, base?: CID | null): Promise<void>;
   /** Removes our pins of the root. */
   unpin(root: CID): Promise<void>;
-  /** Called for each of our pins that an audit finds. */
-  tidy?(pinned: CID): Promise<void>;
 }
 
 /** The UnixFS data of a dag-pb node starts with its type: field 1, and 2 for a file. */
@@ -81,6 +82,7 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
 
   return {
     counts: (_pinned, name) => name === pinName,
+    isOwn: (_pinned, name) => name === pinName,
     isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
     target,
     keep: async (root, how, base = null) => {
@@ -95,40 +97,30 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
 }
 
 /**
- * The ipfs-cluster engine leaves the pin of a root in kubo to the machine's cluster peer, which
- * follows the allocations that the leader writes. The agent pins only a wrapper (agent-pins.ts),
- * and only while the peer has no pin: after an add, while the peer is down, or after it unpinned a
- * copy that the leader has not released. A copy on a lease always keeps its wrapper: the peer
- * unpins a passed state of a name at any moment, even if it is the last one that is left.
+ * With the engine ipfs-cluster, the machine's peer pins the root, and unpins it whenever a user of
+ * ipfs-cluster says so, whoever has pinned it. So our pin is always on the wrapper. Release 0.7 and
+ * the engine kubo leave copies with only a pin of the root, which keeps them until they have ours.
  */
-export function createClusterKeeper(
-  kubo: KuboApi,
-  pinName: string,
-  isLeased: (root: CID) => boolean,
-): PinKeeper {
-  const own = createPinKeeper(kubo, pinName);
+export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
+  const named = createPinKeeper(kubo, pinName);
   const isPinned = async (cid: CID): Promise<boolean> =>
     (await kubo.findPin(cid))?.direct === false;
   // A pin that a user made in ipfs-cluster keeps the version of its CID.
-  const peerHas = async (root: CID): Promise<boolean> =>
+  const isRootPinned = async (root: CID): Promise<boolean> =>
     (await isPinned(root)) || (hasVersion0(root) && isPinned(root.toV0()));
-  const isKept = async (root: CID): Promise<boolean> => (await peerHas(root)) || own.isKept(root);
+  const target = async (root: CID): Promise<CID | null> =>
+    (await kubo.findPin(wrapperOf(root)))?.name === pinName ? null : wrapperOf(root);
 
   return {
     // A repair removes the pins that count. An unnamed `Qm…` pin is too likely a user's.
-    counts: (pinned, name) =>
-      own.counts(pinned, name) || (pinned.version === 1 && rootOfKuboPin(pinned).equals(pinned)),
-    isKept,
-    target: async (root) => ((await own.isKept(root)) ? null : wrapperOf(root)),
+    counts: (pinned, name) => name === pinName || (pinned.version === 1 && !isWrapper(pinned)),
+    isOwn: (pinned, name) => name === pinName && isWrapper(pinned),
+    isKept: async (root) => (await target(root)) === null || isRootPinned(root),
+    target,
     keep: async (root, how, base = null) => {
-      if (await (isLeased(root) ? own.isKept(root) : isKept(root))) return;
-      await pinAfter({ kubo, pinName }, { target: wrapperOf(root), base }, how);
+      const cid = await target(root);
+      if (cid !== null) await pinAfter({ kubo, pinName }, { target: cid, base }, how);
     },
-    unpin: own.unpin,
-    tidy: async (pinned) => {
-      const root = rootOfKuboPin(pinned);
-      if (isWrapper(pinned) && !isLeased(root) && (await peerHas(root)))
-        await kubo.removePin(pinned);
-    },
+    unpin: named.unpin,
   };
 }

@@ -4,7 +4,10 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
 import type { KuboApi } from '../../../../../src/content/stores/kubo/kubo-api.ts';
-import { createPinKeeper } from '../../../../../src/content/stores/kubo/pin-keeper.ts';
+import {
+  createClusterKeeper,
+  createPinKeeper,
+} from '../../../../../src/content/stores/kubo/pin-keeper.ts';
 import { wrapperOf } from '../../../../../src/daemons/kubo/agent-pins.ts';
 
 const ours = 'bellwether:ours';
@@ -32,7 +35,11 @@ function keeperWith(...given: (readonly [CID, string])[]) {
     addPin: async (cid, name) => pins.set(`${cid}`, name).size,
     removePin: async (cid) => void pins.delete(`${cid}`),
   };
-  return { pins, keeper: createPinKeeper(kubo as KuboApi, ours) };
+  return {
+    pins,
+    keeper: createPinKeeper(kubo as KuboApi, ours),
+    beside: createClusterKeeper(kubo as KuboApi, ours),
+  };
 }
 
 test.each<[string, CID, CID[], CID]>([
@@ -75,4 +82,24 @@ test("only a pin with this cluster's name counts as a copy", () => {
   const { keeper } = keeperWith();
   const counted = [ours, 'bellwether:theirs', ''].map((name) => keeper.counts(root, name));
   expect(counted).toEqual([true, false, false]);
+});
+
+test.each<[string, (readonly [CID, string])[]]>([
+  ['no pin', []],
+  ["the peer's pin", [[root, '']]],
+  ["the peer's pin of its CIDv0", [[root.toV0(), '']]],
+  ['the pin that the engine kubo has made', [[root, ours]]],
+])('beside ipfs-cluster, a root with %s gets our pin on its wrapper', async (_, given) => {
+  const { pins, beside } = keeperWith(...given);
+  const before = new Map(pins);
+  expect(await beside.isKept(root)).toBe(given.length > 0);
+  expect(given.filter(([cid, name]) => beside.isOwn(cid, name))).toEqual([]);
+
+  await beside.keep(root, {});
+  expect(pins).toEqual(new Map([...before, [`${wrapperOf(root)}`, ours]]));
+  for (const cid of before.keys()) pins.delete(cid);
+  expect([await beside.isKept(root), beside.isOwn(wrapperOf(root), ours)]).toEqual([true, true]);
+
+  await beside.unpin(root);
+  expect(pins.size).toBe(0);
 });
