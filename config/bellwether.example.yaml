@@ -13,6 +13,7 @@ httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
 readToken: auto # always: local reads need a token too; set it behind a reverse proxy
+consistency: linearizable # local: reads need no leader, and may miss acknowledged writes
 http:
   # tls: # the HTTP, MCP, S3 and clusterApi ports then speak only TLS; reloaded on change
   #   certFile: /etc/bellwether/tls/fullchain.pem

@@ -19,6 +19,7 @@ interface Described {
   readonly operationId: string;
   readonly summary: string;
   readonly 'x-effect': Operation['effect'];
+  readonly 'x-confirms'?: Operation['confirms'] | 'if-possible';
   readonly parameters: readonly {
     readonly name: string;
     readonly in: string;
@@ -105,13 +106,14 @@ function typeOf(described: Described): Schema {
 }
 
 function operationOf(path: string, method: string, described: Described): Operation {
-  const { parameters } = described;
+  const { parameters, 'x-confirms': confirms } = described;
   const rest = parameters.find((one) => one['x-rest'])?.name;
   const { kind, alsoStatus } = answersOf(described);
   return {
     method: method.toUpperCase(),
     path: path.replace(`{${rest}}`, `{*${rest}}`),
     effect: described['x-effect'],
+    confirms: confirms === 'if-possible' ? undefined : confirms,
     keyed: parameters.some(({ name }) => name === 'Idempotency-Key') || undefined,
     upload: uploadTypesOf(described)[0],
     answer: kind,

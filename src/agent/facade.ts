@@ -3,6 +3,7 @@ import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { forwardReads } from '../content/forward-reads.ts';
 import { passEdits } from '../names/edit-rpc.ts';
+import { createConfirm } from '../node/replica/confirmations.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Readiness } from '../status/mode.ts';
@@ -80,7 +81,7 @@ export function createFacade(context: Context, services: Services): Facade {
         staleMs: replica?.staleMs() ?? null,
       };
     },
-    readIndex: async (timeoutMs) => joined(node).replica.read(timeoutMs),
+    confirm: createConfirm({ replica: () => joined(node).replica, setting: config.consistency }),
     propose: async (command, how) => joined(node).replica.proposer.propose(command, how),
     query: async (name, args, { consistency, timeoutMs }) => {
       const { replica, stores } = joined(node);

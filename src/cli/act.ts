@@ -14,7 +14,18 @@ import { watch, watchMsDefault } from './watch.ts';
 
 /** The commands that only read, and so can be repeated. */
 const listings = /^(ls|status|members|leader|health|top|alerts)$/;
+/** These commands read what can change, and fail without a leader unless `--stale` is given. */
+const reads = new Set([
+  ...['ls', 'cat', 'get', 'du', 'public', 'pin ls', 'pin export', 'share ls', 'graph export'],
+  ...['name ls', 'name history', 'name diff', 'index get', 'index ls', 'index export'],
+]);
+/** These diagnose, and so must work without a leader. They tell the age of an old answer. */
+const diagnoses = new Set(['pin status', 'doctor', 'support-bundle']);
 export const watchFlags = '-w, --watch [interval]';
+
+/** The words of a command after the program's name. */
+const wordsOf = (command: Command): string =>
+  command.parent?.parent ? `${wordsOf(command.parent)} ${command.name()}` : command.name();
 
 export function actFor(io: Io, exit: Run): Act {
   return (run, reportOwn) =>
@@ -24,7 +35,8 @@ export function actFor(io: Io, exit: Run): Act {
       const json = options.json === true;
       let client: Client | null = null;
       try {
-        const made = clientOf(options, io);
+        const stale = options.stale === true || diagnoses.has(wordsOf(command));
+        const made = clientOf({ ...options, stale }, io);
         client = made;
         const once = (to: Io): Promise<void> =>
           run({
@@ -63,6 +75,8 @@ export function addCommonOptions(command: Command): void {
   for (const leaf of leavesOf(command)) {
     if (listings.test(leaf.name()))
       leaf.option(watchFlags, 'repeat until Ctrl-C (default: every 2s)', durationMs);
+    if (reads.has(wordsOf(leaf)))
+      leaf.option('--stale', "without a leader, read the node's copy, which may be old");
     withConnection(leaf);
   }
 }

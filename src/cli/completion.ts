@@ -107,7 +107,7 @@ async function namesFrom(source: Source, words: readonly string[], io: Io): Prom
   let client: Client | null = null;
   try {
     parser.configureOutput({ writeErr: () => undefined }).parseOptions(words.slice(0, -1));
-    client = clientOf(parser.opts<ConnectionOptions>(), io);
+    client = clientOf({ ...parser.opts<ConnectionOptions>(), stale: true }, io);
     return await within(agentMsMax, 'names', source(client, words.at(-1) ?? ''));
   } catch {
     return [];

@@ -36,6 +36,8 @@ export interface ConnectionOptions {
   readonly tokenFile?: string;
   readonly data?: string;
   readonly caFile?: string;
+  /** Reads go on without a leader. */
+  readonly stale?: boolean;
 }
 
 export function withConnection(command: Command): Command {
@@ -195,7 +197,7 @@ export function clientOf(options: ConnectionOptions, io: Io): Client {
     const folder = isOwnUrl(url) ? localFolder(options, io.env) : null;
     return { url, token, tls: trustOf(ca, folder && recordedAgentCertificates(folder)) };
   }
-  return connect(...urlsOf(options, io.env).map(addressOf));
+  return connect(urlsOf(options, io.env).map(addressOf), { stale: options.stale });
 }
 
 export async function withAgentClient<T>(

@@ -140,7 +140,7 @@ export async function warnOfNewerPin(
 async function resolved(text: string, placeOf: () => Promise<Place | null>): Promise<string> {
   if (isNameReference(text) || cidPlaceOf(text) !== null) return text;
   const place = await placeOf().catch((thrown: unknown) => {
-    if (thrown instanceof ExitError) throw thrown;
+    if (thrown instanceof ExitError || (thrown as ClientError).code === 'no-quorum') throw thrown;
     return null;
   });
   return place === null ? text : [place.cid, place.path].filter(Boolean).join('/');

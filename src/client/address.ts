@@ -2,6 +2,7 @@
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { Agent as TlsAgent, type AgentOptions as TlsAgentOptions } from 'node:https';
 import { Readable } from 'node:stream';
+import { stalePreference } from '../base/stale-reads.ts';
 import type { AddressOptions, Bytes, ClientOptions } from './api.ts';
 import { invalid } from './error.ts';
 import { checkHeader, isSentOnce, isStream, type Request } from './request.ts';
@@ -66,6 +67,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   const isTls = protocol === 'https:';
   const token = (own.token === undefined ? shared.token : own.token)?.trim();
   const authorization = token ? { authorization: `Bearer ${token}` } : {};
+  const preference = shared.stale ? { prefer: stalePreference } : {};
   if (token) checkHeader('token', token);
   const tls = tlsOptionsOf(own, shared);
   const poolOf = (options: TlsAgentOptions): Agent =>
@@ -86,7 +88,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
       method: asked.operation.method,
       path: prefix + asked.path,
       // With `close`, an agent that refuses an upload would hang up before its answer is read.
-      headers: { connection: 'keep-alive', ...authorization, ...asked.headers },
+      headers: { connection: 'keep-alive', ...authorization, ...preference, ...asked.headers },
     });
     const onFailure = (thrown: unknown): void => {
       failure = { thrown };

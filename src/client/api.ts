@@ -41,6 +41,8 @@ export interface ClientOptions {
   /** The default of `CallOptions.timeoutMs`, except for uploads and downloads. */
   readonly timeoutMs?: number | undefined;
   readonly liveness?: Liveness | undefined;
+  /** A node that can't confirm a read with the leader answers from its copy, which may be old. */
+  readonly stale?: boolean | undefined;
   /**
    * Lets an operation that acts on one node, such as `restartDaemon`, go to the first address that
    * answers. Otherwise a client with several addresses refuses it: use `at`.

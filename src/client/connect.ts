@@ -10,9 +10,10 @@ const repeatsMax = 3;
 const isUnknown = ({ code, reason }: ClientError): boolean =>
   code === 'outcome-unknown' && reason !== 'hung';
 
-export const connect = (...urls: AddressOptions[]): Client =>
+export const connect = (urls: AddressOptions | AddressOptions[], { stale = false } = {}): Client =>
   createClient({
-    urls,
+    urls: [urls].flat(),
+    stale,
     anyNode: true,
     shouldRetry: (failure, rounds) =>
       rounds <= repeatsMax && [failure, ...failure.failures].some(isUnknown),

@@ -13,6 +13,8 @@ export interface Operation {
   readonly path: string;
   /** What the operation may change: nothing, the cluster, or only the node that gets it. */
   readonly effect: 'none' | 'cluster' | 'node';
+  /** A read that fails without a quorum: `always`, or if its `cid` is one of the `names`. */
+  readonly confirms?: 'always' | 'names';
   /** Every node honours `Idempotency-Key` for it. */
   readonly keyed?: true;
   /** The operation takes bytes, by default of this type. */
@@ -104,6 +106,11 @@ export function checkHeader(name: string, value: string): void {
   }
 }
 
+function isConfirmed({ confirms }: Operation, input: Readonly<Record<string, unknown>>): boolean {
+  if (input.consistency !== undefined) return input.consistency === 'linearizable';
+  return confirms === 'names' ? /^\s*@/.test(String(input.cid)) : confirms === 'always';
+}
+
 export function requestOf(
   operation: Operation,
   input: Readonly<Record<string, unknown>>,
@@ -121,7 +128,7 @@ export function requestOf(
   const idempotencyKey = operation.keyed ? (key ?? randomUUID()) : null;
   if (idempotencyKey !== null) headers['idempotency-key'] = idempotencyKey;
   for (const [name, value] of Object.entries(headers)) checkHeader(name, value);
-  const needsQuorum = operation.effect === 'cluster' || input.consistency === 'linearizable';
+  const needsQuorum = operation.effect === 'cluster' || isConfirmed(operation, input);
   const path = pathOf(operation.path, parameters);
   return { operation, path, headers, body, idempotencyKey, needsQuorum };
 }

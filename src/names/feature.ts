@@ -111,12 +111,11 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     moveKey: needing('admin', moveKey.bind(null, deps)),
     generateKey: async (caller: Rights, change: NameChange) =>
       (await records()).generateKey(deps, (await edits()).edit, caller, change),
-    keys: async (timeoutMs: Ms) => (await records()).listKeys(deps, timeoutMs),
+    keys: async () => (await records()).listKeys(deps),
     publish: needing('write', async (wanted: Publication) =>
       (await records()).publishRecord(deps, wanted),
     ),
-    publishedPath: async (name: string, timeoutMs: Ms) =>
-      (await records()).publishedPath(deps, name, timeoutMs),
+    publishedPath: async (name: string) => (await records()).publishedPath(deps, name),
   };
   return {
     operations: { names },

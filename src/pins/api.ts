@@ -6,6 +6,7 @@ import type { ContentReads } from '../content/api.ts';
 import type { DaemonServices } from '../fleet/daemon-services.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { Features } from '../node/features.ts';
+import type { Confirm } from '../node/replica/confirmations.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { Operations } from '../operations/api.ts';
@@ -63,6 +64,8 @@ export interface CatalogReader {
     args: QueryArgs<Name>,
     how: Reading,
   ): Promise<Fresh<QueryResult<Name>>>;
+  /** Comes before the local reads that answer a user. */
+  readonly confirm: Confirm;
   /** Answered from memory. */
   freshness(): Freshness;
 }
@@ -76,8 +79,6 @@ export interface Turn {
 
 /** Changes the catalog, and knows when this node may release what it lists. */
 export interface CatalogWriter extends CatalogReader {
-  /** Resolves once this node has applied every write that was acknowledged before the call. */
-  readIndex(timeoutMs: Ms): Promise<unknown>;
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   turnOf(name: string): Turn;

@@ -34,7 +34,7 @@ export interface PinnedBlocks extends Blocks {
 }
 
 export function createPinnedBlocks(
-  deps: Pick<PinDeps, 'query' | 'reads'>,
+  deps: Pick<PinDeps, 'query' | 'reads' | 'confirm'>,
 ): (...asked: Parameters<OpenBlocks>) => Promise<PinnedBlocks> {
   const pinOf = new LRUCache<BlockKey, CidText>({
     maxSize: rememberedMax,
@@ -51,11 +51,15 @@ export function createPinnedBlocks(
     for (const root of [cid, pinOf.get(blockKey(start))])
       if (root !== undefined && (await isPinned(root))) return root;
     if (inlineBytes(start) !== null) return null;
-    await deps.reads.block({ cid, root: null }).catch((thrown: unknown) => {
+    try {
+      await deps.reads.block({ cid, root: null });
+      return null;
+    } catch (thrown) {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
-      throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);
-    });
-    return null;
+    }
+    // Another node may have pinned it a moment ago.
+    if ((await deps.confirm('if-possible')) && (await isPinned(cid))) return cid;
+    throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);
   }
 
   return async (start, signal) => {

@@ -8,7 +8,7 @@ import { bound } from './bound.ts';
 import { changePins, unpinReplaced } from './changes.ts';
 import { writeEntries } from './index-entries.ts';
 import { reindex } from './indexing.ts';
-import { catchUpWithLeader, findPin, latestPin, listPins, pinNow, usersPins } from './listing.ts';
+import { findPin, latestPin, listPins, pinNow, usersPins } from './listing.ts';
 import {
   checkPutCondition,
   resolveBelow,
@@ -57,7 +57,6 @@ export function createPins(deps: PinDeps) {
         page: listPins,
         tree: listPinTree,
         ofUsers: usersPins,
-        catchUp: catchUpWithLeader,
         reindex,
       }),
       copiesDefault: () => deps.copiesDefault,

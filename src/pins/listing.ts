@@ -140,7 +140,7 @@ export async function catchUpWithLeader(deps: PinDeps): Promise<void> {
 
 /** The pin after every earlier write, or null. A CID may have a path. */
 export async function latestPin(deps: PinDeps, text: string): Promise<StoredPin | null> {
-  await catchUpWithLeader(deps);
+  await deps.confirm('required');
   const cid = await resolvePathCid(deps, text);
   const { value } = await deps.query('pins.get', { cid }, localRead);
   return value && showGiven(value);
@@ -156,7 +156,7 @@ export function isUsersPin(pin: StoredPin | ShownPin): boolean {
 
 /** Every pin that a user asked for, after every earlier write. */
 export async function* usersPins(deps: PinDeps): AsyncGenerator<StoredPin> {
-  await catchUpWithLeader(deps);
+  await deps.confirm('required');
   const read = async (after: string | null) =>
     (await deps.query('pins.list', { after, limit: scannedPageSize }, localRead)).value;
   for await (const { pins } of pagesOf(read)) yield* pins.map(showGiven).filter(isUsersPin);

@@ -65,11 +65,11 @@ export async function resolveName(
 }
 
 /** Like `resolveName`, but with the version that search has, which may be behind a run of edits. */
-export async function resolveSearched(deps: Deps, text: string, how: Reading): Promise<string> {
+export async function resolveSearched(deps: Deps, text: string): Promise<string> {
   const reference = versionReferenceOf(text);
   if (reference === null) return text;
-  if (reference.version !== undefined) return resolveName(deps, text, how);
-  const { value: cid } = await deps.query('names.searched', { name: reference.name }, how);
+  if (reference.version !== undefined) return resolveName(deps, text);
+  const { value: cid } = await deps.query('names.searched', { name: reference.name }, localRead);
   if (cid === null) throw noName(reference.name);
   return cid + reference.path;
 }
@@ -201,9 +201,9 @@ export async function markDerived(deps: Deps, cid: CidText): Promise<SimpleComma
 }
 
 /** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
-export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {
+export async function resolveGraphNode(deps: Deps, node: string): Promise<string> {
   const reference = asVersionReference(node);
   if (reference === null) return node;
-  const { value: record } = await deps.query('names.get', { name: reference.name }, how);
+  const { value: record } = await deps.query('names.get', { name: reference.name }, localRead);
   return record === null ? node : placeIn(deps, record, reference);
 }

@@ -11,7 +11,7 @@ import { AgentError } from '../base/error.ts';
 import { isSite, type NameRecord } from '../catalog/names.ts';
 import { cidText, inlineBytes } from '../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../content/ipns/ipns-id.ts';
-import { type Fresh, localRead } from '../pins/api.ts';
+import { type Fresh, type Freshness, localRead } from '../pins/api.ts';
 import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
 import { createCatalogCache } from '../pins/catalog-cache.ts';
 import type { PublishDeps } from './api.ts';
@@ -36,6 +36,8 @@ export interface PublicContent {
   /** The public name with this name, domain or IPNS name, or null. */
   nameOf(id: string): Promise<NameRecord | null>;
   readonly findShare: FindShare;
+  /** Has the leader confirm this node's copy if it can. Resolves with the copy's age. */
+  catchUp(): Promise<Freshness>;
   close(): void;
 }
 
@@ -91,6 +93,8 @@ export function createPublicContent(deps: Deps): PublicContent {
     const text = cidText(cid);
     const known = (await isPublic(text)) ? text : await indexedRootOf(cid);
     if (known !== null) return known;
+    // Another node may have published it a moment ago.
+    await deps.confirm('if-possible');
     await updateIndex();
     if (await index.settled(cid, indexWaitMs)) return indexedRootOf(cid);
     throw new AgentError('overloaded', 'the public content is still being indexed');
@@ -171,6 +175,10 @@ export function createPublicContent(deps: Deps): PublicContent {
     openVersionOf,
     findShare: createShareFinder(deps, openVersion),
     nameOf,
+    catchUp: async () => {
+      const isConfirmed = await deps.confirm('if-possible');
+      return { ...deps.freshness(), ...(isConfirmed && { staleMs: 0 }) };
+    },
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;

@@ -26,10 +26,10 @@ const hasMoved = (thrown: unknown): boolean => refusalReasonOf(thrown) === 'vers
 
 /** The names that the caller may access, in alphabetical order. */
 async function list({ deps }: BucketDeps, { only }: Rights): Promise<NameRecord[]> {
-  const pages = pagesOf(async (after: string | null) => {
-    const how = after === null ? latestRead() : localRead;
-    return (await deps.query('names.list', { after }, how)).value;
-  });
+  await deps.confirm('required');
+  const pages = pagesOf(
+    async (after: string | null) => (await deps.query('names.list', { after }, localRead)).value,
+  );
   const all = (await Array.fromAsync(pages)).flatMap(({ names }) => names);
   return all.filter(({ name }) => only === null || name === only);
 }

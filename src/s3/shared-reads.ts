@@ -9,7 +9,7 @@ import type { CidText, Ms } from '../base/brand.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import type { ContentReads, FoundObject } from '../content/api.ts';
 import type { ObjectPage } from '../content/formats/objects/list-objects.ts';
-import { localRead, timeoutMsDefault } from '../pins/api.ts';
+import { localRead } from '../pins/api.ts';
 import { createCatalogCache } from '../pins/catalog-cache.ts';
 import { createBatcher } from '../system/batcher.ts';
 import { atMost } from '../system/deadline.ts';
@@ -22,7 +22,7 @@ const objectBytesMax = 32 * 1024;
 const cacheTtlMs: Ms = 10_000;
 const pagesAheadMax = 4;
 
-type ReadDeps = Pick<S3Deps, 'query' | 'freshness' | 'readIndex' | 'reads'>;
+type ReadDeps = Pick<S3Deps, 'query' | 'freshness' | 'confirm' | 'reads'>;
 
 export interface SharedReads {
   /** Sees every write that was acknowledged before the call. */
@@ -41,7 +41,7 @@ function createLatest(deps: ReadDeps): Pick<SharedReads, 'latest' | 'likelyRoot'
   let gathered = Promise.withResolvers<void>();
   const inBatch = createBatcher<string, NameRecord | null>({
     run: async (batch) => {
-      await deps.readIndex(timeoutMsDefault);
+      await deps.confirm('required');
       for (const [name, readers] of Map.groupBy(batch, ({ item }) => item)) {
         const record = await cached(name, () => deps.query('names.get', { name }, localRead));
         seen.set(name, { record, index: deps.freshness().appliedIndex });

@@ -66,7 +66,8 @@ export type IndexingProblems = Pick<
 >;
 
 export interface ReadOptions {
-  readonly consistency: 'local' | 'linearizable';
+  /** @default local */
+  readonly consistency?: 'local' | 'linearizable' | undefined;
   readonly timeoutMs: Ms;
 }
 

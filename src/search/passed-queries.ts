@@ -55,7 +55,7 @@ export function createPassedQueries({ candidates, request }: PassedQueriesDeps):
   async function pass<T>(
     name: SearchQuestion['name'],
     query: object,
-    { consistency, timeoutMs }: ReadOptions,
+    { consistency = 'local', timeoutMs }: ReadOptions,
   ): Promise<Answer<T>> {
     const endMs = performance.now() + timeoutMs;
     const rank = (peer: PeerId): number => Number(peer !== preferred);

@@ -52,7 +52,7 @@ export function createQueries(deps: QueriesDeps): Queries {
     { consistency, timeoutMs }: ReadOptions,
     query: (queries: Asked) => Promise<T>,
   ): Promise<{ answer: Answer<T>; isBehind: boolean }> {
-    const isLocal = consistency === 'local';
+    const isLocal = consistency !== 'linearizable';
     const staleMs = isLocal ? replica.staleMs() : 0;
     // A local read prefers an incomplete answer to none.
     const waitMs = isLocal ? timeoutMs / 2 : timeoutMs;

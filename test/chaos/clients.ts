@@ -61,7 +61,6 @@ export function createClients({ cluster, prng, plant, focus }: ClientDeps): Clie
     idempotency: string,
   ): Promise<Reply | null> {
     const query = new URLSearchParams({ timeoutMs: '3000' });
-    if (operation.type === 'read') query.set('consistency', 'linearizable');
     if (operation.type === 'cas') query.set('expectedVersion', String(operation.expected));
     const headers: Record<string, string> = { authorization: `Bearer ${cluster.token(node)}` };
     const init: RequestInit = { headers, signal: AbortSignal.timeout(answerMsMax) };

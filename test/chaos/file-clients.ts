@@ -122,7 +122,7 @@ export function createFileClients({ cluster, prng, plant, focus }: ClientDeps): 
   async function read(client: string, group: string, node = anyNode()): Promise<Values | null> {
     const get = (path: string) => ask(cluster, node, `GET ${path}`, { deadlineMs: answerMsMax });
     const startMs = machineMs();
-    const name = await get(`${namePath}?consistency=linearizable&timeoutMs=${timeoutMs}`);
+    const name = await get(`${namePath}?timeoutMs=${timeoutMs}`);
     const endMs = machineMs();
     if (!name.ok) return null;
     const found: Record<string, string> = {};

@@ -1,10 +1,12 @@
 /**
- * Five voters, three of them killed: what is left answers reads, serves content, says that and why
- * it decides nothing, and takes no write; with the others back it goes on, and nothing is lost.
+ * Five voters, three of them killed: what is left serves content by its CID, gives an old answer
+ * only when asked to, says that and why it decides nothing, and takes no write. With the others
+ * back it goes on, and nothing is lost.
  */
 import { afterEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
+import { runCommand } from './command.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'worker-3'];
@@ -89,7 +91,7 @@ test('three of five voters are killed', async () => {
   expect(unready.unmet).toContain('quorum');
   expect((await fetch(`${it.node('worker-2').url}/livez`)).status).toBe(200);
 
-  // Reads and content go on.
+  // Local reads and content go on.
   const before = await decidedUpTo(it);
   for (const name of survivors)
     expect(compare(writer.acknowledged, await readIndex(it.node(name).url, 'k'))).toMatchObject({
@@ -98,10 +100,20 @@ test('three of five voters are killed', async () => {
     });
   const got = await fetch(`${target.url}/v1/content/${cid}`);
   expect(await got.text()).toBe(text);
-  // Nothing is decided: not a write, not a linearizable read, not by itself.
+  const run = (...words: string[]) =>
+    runCommand(it.program, [...words, '--data', it.node('worker-3').data]);
+  const [plain, stale, diagnosis] = await Promise.all([
+    run('cat', 'note'),
+    run('cat', 'note', '--stale'),
+    run('pin', 'status', cid),
+  ]);
+  expect(plain).toMatchObject({ exit: 5, out: '', err: expect.stringContaining('--stale') });
+  expect(stale).toMatchObject({ exit: 0, out: text });
+  expect(diagnosis).toMatchObject({ exit: 0, out: expect.stringContaining(cid) });
+  // Nothing is decided: not a write, not a plain read, not by itself.
   const refused = await put(it, 'worker-3', '/v1/index/knowledge_graph/lost?timeoutMs=1000');
   expect([503, 504]).toContain(refused.status);
-  const asked = '/v1/index/knowledge_graph/k1?consistency=linearizable&timeoutMs=1000';
+  const asked = '/v1/index/knowledge_graph/k1?timeoutMs=1000';
   expect(await getJson(`${target.url}${asked}`)).toBeNull();
   expect(await decidedUpTo(it)).toBe(before);
   expect((await it.status('worker-3'))?.election).toMatchObject({ acting: false, leader: null });

@@ -17,3 +17,5 @@ describe('share links', async () => void (await import('./shared/share-links.ts'
 describe('proxies', async () => void (await import('./shared/proxies.ts')));
 describe('frequent versions', async () => void (await import('./shared/frequent-versions.ts')));
 describe('publishing', async () => void (await import('./shared/publish.ts')));
+// Last, because its many pins would crowd the others' listings.
+describe('fresh reads', async () => void (await import('./shared/fresh-reads.ts')));

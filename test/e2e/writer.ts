@@ -103,7 +103,7 @@ export async function readIndex(
   const found = new Map<string, number>();
   let after: string | null = null;
   do {
-    const query = new URLSearchParams({ prefix, limit: String(pageLimit) });
+    const query = new URLSearchParams({ prefix, limit: String(pageLimit), consistency: 'local' });
     if (after !== null) query.set('after', after);
     const page: {
       entries: { key: string; version: number }[];

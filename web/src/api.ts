@@ -49,7 +49,8 @@ export function errorOf(status: number, body: string): ApiError {
 }
 
 export async function request(url: string, init: RequestInit = {}): Promise<Response> {
-  const headers = { ...authorization(), ...init.headers };
+  // The pages must work without a quorum, and show the age of an old answer.
+  const headers = { ...authorization(), prefer: 'stale-if-error', ...init.headers };
   const response = await fetch(url, { ...init, headers }).catch(() => null);
   if (response?.ok) return response;
   throw errorOf(response?.status ?? 0, (await response?.text()) ?? '');

@@ -52,6 +52,7 @@ export function createPorts(
       names: config.httpHosts,
       openProbes: dialect === undefined && config.openProbes,
       readToken: config.readToken,
+      consistency: config.consistency,
       version,
       gateway: gateway.current()?.address,
       publicAddress: agent.publicAddress,

@@ -76,6 +76,7 @@ const shownName = ({ name, isName }: FilePage['pins'][number]): string =>
 async function listTop({ client, io, options, print }: Context): Promise<void> {
   const { sort = 'name', limit = pageSize } = options as TreeOrder & { limit?: number };
   const page = await topLevelOf(client, { sort, descending: sort !== 'name' }, limit);
+  warnIfStale({ io }, [page.staleMs]);
   const hasPublic = page.pins.some((pin) => pin.public);
   const byDate = page.pins.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1));
   const newest = new Map(byDate.map((pin) => [shownName(pin), pin.createdAt]));

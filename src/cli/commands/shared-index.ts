@@ -152,7 +152,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .description('read an entry; exits with 3 if it does not exist')
     .argument('<type>', typeHelp)
     .argument('<key>')
-    .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
+    .option('--linearizable', "confirm the read with the leader, whatever the node's setting is")
     .option('--wait [duration]', 'wait until the entry exists (default: at most 10m)', durationMs)
     .option(
       '--unless-version <version>',
@@ -168,7 +168,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .option('--derived', 'include the rows that indexing wrote')
     .option('--limit <count>', 'maximum number of entries, up to 1000', parseWholeNumber, 100)
     .option('--after <key>', 'continue after this key')
-    .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
+    .option('--linearizable', "confirm the read with the leader, whatever the node's setting is")
     .action(act(list));
   index
     .command('rm')

@@ -956,7 +956,7 @@ export interface Operations {
       cid: string;
       /** @default false */
       list?: boolean;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -969,7 +969,7 @@ export interface Operations {
       path: string;
       /** @default false */
       list?: boolean;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -987,6 +987,9 @@ export interface Operations {
       after?: string;
       offset?: number;
       limit?: number;
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     answer: FilePage;
   };
@@ -1000,7 +1003,7 @@ export interface Operations {
       contains?: string;
       offset?: number;
       limit?: number;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1017,7 +1020,7 @@ export interface Operations {
       contains?: string;
       offset?: number;
       limit?: number;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1044,6 +1047,9 @@ export interface Operations {
       name?: string;
       label?: string | string[];
       node?: string;
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     answer: PinPage;
   };
@@ -1062,6 +1068,9 @@ export interface Operations {
   getPin: {
     input: {
       cid: string;
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     answer: FreshPin;
   };
@@ -1187,7 +1196,7 @@ export interface Operations {
   /** Names in alphabetical order, with their current versions */
   listNames: {
     input: {
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       after?: string;
@@ -1199,7 +1208,7 @@ export interface Operations {
   getName: {
     input: {
       name: string;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1242,7 +1251,7 @@ export interface Operations {
   getNameHistory: {
     input: {
       name: string;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       /** Lists only the versions that changed it, each with `atPath`; `/` lists all */
@@ -1254,7 +1263,7 @@ export interface Operations {
   getNameDiff: {
     input: {
       name: string;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       from?: number;
@@ -1339,7 +1348,11 @@ export interface Operations {
   };
   /** The names and pins that the public gateway serves */
   listPublic: {
-    input: Record<string, never>;
+    input: {
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
     answer: PublicList;
   };
   /** Lets the public gateway serve a pin */
@@ -1373,7 +1386,7 @@ export interface Operations {
   /** The shares that have not ended, newest first, without their links */
   listShares: {
     input: {
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1410,6 +1423,8 @@ export interface Operations {
       'car-dups'?: 'y' | 'n';
       filename?: string;
       download?: string;
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
     };
     download: unknown;
   };
@@ -1431,6 +1446,8 @@ export interface Operations {
       'car-dups'?: 'y' | 'n';
       filename?: string;
       download?: string;
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
     };
     download: unknown;
   };
@@ -1535,7 +1552,7 @@ export interface Operations {
       derived?: boolean;
       after?: string;
       limit?: number;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1585,7 +1602,7 @@ export interface Operations {
         | 'content_metadata'
         | 'replication_state';
       key: string;
-      /** @default "local" */
+      /** `local` reads this node's copy without asking the leader, so it may be old */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       unlessVersion?: number;
@@ -1638,7 +1655,7 @@ export interface Operations {
       label?: string[];
       in?: string;
       allVersions?: boolean;
-      /** @default "local" */
+      /** `linearizable` fails unless the answer has every write */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1652,7 +1669,7 @@ export interface Operations {
       path?: string;
       offset?: number;
       length?: number;
-      /** @default "local" */
+      /** `linearizable` fails unless the answer has every write */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1661,7 +1678,7 @@ export interface Operations {
   /** The rows of `embeddings` that are nearest to a vector, by cosine */
   searchVectors: {
     input: {
-      /** @default "local" */
+      /** `linearizable` fails unless the answer has every write */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
       body: {
@@ -1688,7 +1705,7 @@ export interface Operations {
       /** @default "out" */
       direction?: 'out' | 'in' | 'both';
       type?: string;
-      /** @default "local" */
+      /** `linearizable` fails unless the answer has every write */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1703,7 +1720,7 @@ export interface Operations {
       /** @default "out" */
       direction?: 'out' | 'in' | 'both';
       type?: string;
-      /** @default "local" */
+      /** `linearizable` fails unless the answer has every write */
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };

@@ -16,6 +16,8 @@ import { apiLocationOf, type Mount, partsOf, urlPathOf } from './response.ts';
 /** Private, because a shared cache would serve it without the token. */
 const immutable = 'private, max-age=29030400, immutable';
 
+export type GatewayDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm'>;
+
 export interface PrivateRequest extends Exchange {
   readonly cid: string;
   readonly path: string;
@@ -40,7 +42,7 @@ function redirect(asked: PrivateRequest, prefix: string): unknown {
 }
 
 export function createPrivateGateway(
-  agent: Pick<Agent, 'reads' | 'pinset' | 'query'>,
+  agent: GatewayDeps,
 ): (asked: PrivateRequest) => Promise<unknown> {
   const serve = createGateway(createPinnedBlocks(agent), readersOf(agent));
   const { references } = agent.pinset;

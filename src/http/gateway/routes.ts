@@ -3,11 +3,11 @@
 import { z } from 'zod';
 import { carType, rawType } from '../../content/formats/media-type.ts';
 import { cidField } from '../../wire/pin-fields.ts';
-import type { Agent } from '../agent.ts';
+import { consistency } from '../server/fields.ts';
 import { rangesMax } from '../server/ranges.ts';
 import { type Route, route } from '../server/route.ts';
 import { gatewayQuery } from './formats.ts';
-import type { PrivateRequest } from './private-gateway.ts';
+import type { GatewayDeps, PrivateRequest } from './private-gateway.ts';
 import { pathOfUri } from './uri-path.ts';
 
 const common = {
@@ -31,7 +31,13 @@ const common = {
   },
 } as const;
 
-export function createGatewayRoutes(agent: Pick<Agent, 'reads' | 'pinset' | 'query'>): Route[] {
+/** Any other value of `consistency` belongs to the served page. */
+const byName = {
+  confirms: 'names',
+  query: gatewayQuery.extend({ consistency: consistency.catch(undefined) }),
+} as const;
+
+export function createGatewayRoutes(agent: GatewayDeps): Route[] {
   let gateway: Promise<(asked: PrivateRequest) => Promise<unknown>> | null = null;
   async function serve(asked: PrivateRequest): Promise<unknown> {
     gateway ??= import('./private-gateway.ts').then((module) => module.createPrivateGateway(agent));
@@ -54,6 +60,7 @@ export function createGatewayRoutes(agent: Pick<Agent, 'reads' | 'pinset' | 'que
     }),
     route({
       ...common,
+      ...byName,
       operationId: 'getGatewayContent',
       url: '/ipfs/{cid}',
       summary: 'IPFS gateway: content that the cluster pins',
@@ -63,6 +70,7 @@ export function createGatewayRoutes(agent: Pick<Agent, 'reads' | 'pinset' | 'que
     }),
     route({
       ...common,
+      ...byName,
       operationId: 'getGatewayPath',
       url: '/ipfs/{cid}/{*path}',
       summary: 'IPFS gateway: a path in content that the cluster pins',

@@ -1,15 +1,15 @@
 /**
  * Request fields that several routes share: versions for compare-and-set, timeouts, cursors
- * and freshness. An invalid value is refused with the field's name.
+ * and consistency. An invalid value is refused with the field's name.
  */
 
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
 import { namePattern, takesName } from '../../content/formats/name-reference.ts';
-import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pins/api.ts';
+import { timeoutMsDefault, type WriteOptions } from '../../pins/api.ts';
 
 export const timeoutMsMax = 60_000;
 
@@ -37,7 +37,12 @@ export const orDuration = <Count extends z.ZodType>(count: Count, unitMs = 1) =>
 const givenTimeoutMs = orDuration(wholeNumber(1, timeoutMsMax));
 export const timeoutMs = givenTimeoutMs.default(timeoutMsDefault);
 export const timeoutMsIfGiven = givenTimeoutMs.optional();
-export const consistency = z.enum(['local', 'linearizable']).default('local');
+export const consistency = z
+  .enum(['local', 'linearizable'])
+  .optional()
+  .describe("`local` reads this node's copy without asking the leader, so it may be old");
+/** The parameters of a route that `confirms`. */
+export const readFields = { consistency, timeoutMs: timeoutMsIfGiven };
 export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();
 export const confirmMany = z.stringbool().default(false);
@@ -57,22 +62,6 @@ export const relayRefusals = {
   501: { description: '`node` runs a release before 0.7' },
   503: { description: '`node` does not answer' },
 };
-
-function setFreshnessHeaders(reply: FastifyReply, fresh: Freshness) {
-  reply.header('bellwether-applied-index', String(fresh.appliedIndex));
-  if (fresh.staleMs !== null)
-    reply.header('bellwether-stale-ms', String(Math.round(fresh.staleMs)));
-  return { appliedIndex: fresh.appliedIndex, staleMs: fresh.staleMs };
-}
-
-/** `body` with its freshness, in the JSON and in the headers. */
-export function withFreshness<T extends object>(
-  reply: FastifyReply,
-  fresh: Freshness,
-  body: T,
-): T & { appliedIndex: number; staleMs: number | null } {
-  return { ...body, ...setFreshnessHeaders(reply, fresh) };
-}
 
 /** The expected version from `If-Match`, `If-None-Match: *` or the query; null: whatever it is. */
 export function expectedVersionOf(

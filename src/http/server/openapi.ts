@@ -142,6 +142,7 @@ export function openApiOf(routes: readonly Route[], version: string) {
       operationId: route.operationId,
       summary: route.summary,
       'x-effect': effectOf(route),
+      ...(route.confirms && { 'x-confirms': route.confirms }),
       parameters: parametersOf(route),
       responses: answersOf(route),
       // A read needs the token beyond loopback or a proxy, and when its body requests a change.

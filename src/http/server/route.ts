@@ -72,6 +72,11 @@ interface RouteBase {
    * ignored.
    */
   readonly probe?: true;
+  /**
+   * When a read first has the leader confirm this node's copy: `always`, only for `names` in its
+   * parameter `cid`, or `if-possible`, which answers without a quorum too.
+   */
+  readonly confirms?: 'always' | 'names' | 'if-possible';
   /** What a read counts for in the read gate. @default 1 */
   readonly weight?: number;
   /** Never needs the token, because it returns nothing about the cluster, or checks a grant. */

@@ -12,6 +12,7 @@ import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
 import type { Caller } from '../../node/access/api.ts';
 import type { ReadToken } from '../../node/config/schema.ts';
+import type { Consistency } from '../../node/replica/confirmations.ts';
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
 import { createAccess, isEmbeddable, onlyNameOf } from './access.ts';
@@ -19,6 +20,7 @@ import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { checkDigests } from './body-digest.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
 import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
+import { confirmRead } from './fresh-reads.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
 import { listenOn, noSchemas } from './listening.ts';
@@ -58,6 +60,8 @@ export interface HttpServerOptions {
   readonly openProbes?: boolean;
   /** Which reads need the token. @default auto */
   readonly readToken?: ReadToken;
+  /** That of reads which name none. @default linearizable */
+  readonly consistency?: Consistency;
   readonly version: string;
   /** Where this node's public gateway is, if it has one. */
   readonly gateway?: PublicGateway | null | undefined;
@@ -144,6 +148,7 @@ export function createHttpServer(
   dialect?: Dialect,
 ): HttpServer {
   const { host, names, openProbes = false, version, gateway = null, onBug } = options;
+  const { consistency = 'linearizable' } = options;
   const metrics = createHttpMetrics();
   const { audit, certificate } = agent.access;
   const access = createAccess({
@@ -247,6 +252,8 @@ export function createHttpServer(
       const caller = await access.check(request, true, 'admin');
       if (caller) auditRequest(audit, caller, request, reply);
     }
+    const confirm = (request: FastifyRequest, reply: FastifyReply): Promise<void> =>
+      confirmRead(agent, each, consistency, { request, reply });
     function handle(request: FastifyRequest, reply: FastifyReply): unknown {
       const run = (): unknown => inRequestSpan(request, () => each.handle({ request, reply }));
       const needsToken = write || each.writesIf?.(request.body) === true;
@@ -269,7 +276,7 @@ export function createHttpServer(
         observe(reply.statusCode, reply.elapsedTime / 1000);
         done();
       },
-      preHandler: each.writesIf === undefined ? [] : [admitChange],
+      preHandler: [...(each.writesIf ? [admitChange] : []), ...(each.confirms ? [confirm] : [])],
       handler: handle,
     };
     if (each.probe === true) {

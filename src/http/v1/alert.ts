@@ -23,6 +23,7 @@ export function createAlertRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
       url: '/v1/alerts',
       summary: 'Firing, pending and recently resolved alerts, silences, and the last deliveries',
       access: 'read',
+      confirms: 'if-possible',
       answers: { 200: { description: 'As this node sees them', schema: 'AlertReport' } },
       handle: () => agent.monitoring().alerts.report(),
     }),

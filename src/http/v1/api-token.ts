@@ -91,6 +91,7 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access' | 'askMember'>)
       url: '/v1/api-tokens',
       summary: 'The API tokens, newest first, without their texts',
       access: 'local-write',
+      confirms: 'if-possible',
       answers: { 200: { description: 'Tokens', schema: z.object({ tokens: z.array(apiToken) }) } },
       handle: async () => ({ tokens: await tokens.list() }),
     }),

@@ -14,6 +14,7 @@ export function createAuthorityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
       url: '/v1/authority',
       summary: 'The CA keys, and which one certified each member',
       access: 'read',
+      confirms: 'if-possible',
       answers: {
         200: {
           description: 'Oldest key first; members as far as this node saw their certificates',

@@ -31,13 +31,7 @@ import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
-import {
-  consistency,
-  idempotencyKeyOf,
-  orDuration,
-  timeoutMs,
-  wholeNumber,
-} from '../server/fields.ts';
+import { idempotencyKeyOf, orDuration, readFields, wholeNumber } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
 import { rangesMax } from '../server/ranges.ts';
 import { isNotModified } from '../server/read-conditions.ts';
@@ -93,8 +87,7 @@ const addQuery = z.strictObject({
 });
 const getQuery = z.strictObject({
   list: z.enum(['true', 'false']).default('false'),
-  consistency,
-  timeoutMs,
+  ...readFields,
 });
 const getHeaders = {
   Range: `Up to ${rangesMax} ranges of a file, such as bytes=100- or bytes=0-99,-100`,
@@ -268,7 +261,7 @@ async function get(
   const { request, reply } = exchange;
   const { references } = agent.pinset;
   const isList = query.list === 'true';
-  const { cid, names } = cidReferenceOf(await references.resolveName(at.cid, query));
+  const { cid, names } = cidReferenceOf(await references.resolveName(at.cid));
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
   const placeTag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   const isInName = path !== '' && isNameReference(at.cid);
@@ -341,6 +334,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       forOneName: byReference,
       summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
       access: 'read',
+      confirms: 'names',
       weight: readWeight,
       params: z.object({ cid: cidField }),
       query: getQuery,
@@ -356,6 +350,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       forOneName: byReference,
       summary: 'What lies under a path of a folder',
       access: 'read',
+      confirms: 'names',
       weight: readWeight,
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),
       query: getQuery,

@@ -28,7 +28,7 @@ import {
   resolvePath,
 } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { localRead, type Reading } from '../../pins/api.ts';
+import { localRead } from '../../pins/api.ts';
 import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pins/blocks.ts';
 import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
@@ -131,7 +131,7 @@ async function sortedPageOf(
   };
 }
 
-interface Asked extends Page, Reading {
+interface Asked extends Page {
   readonly cid: string;
   readonly path: string;
   readonly sort?: FolderOrder['sort'] | undefined;
@@ -139,7 +139,7 @@ interface Asked extends Page, Reading {
   readonly contains?: string | undefined;
 }
 
-export type EntryDeps = Pick<Agent, 'reads' | 'pinset' | 'query'>;
+export type EntryDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm'>;
 
 export type DescribeEntry = (asked: Asked, exchange: Exchange) => Promise<Sent<'FileEntry'>>;
 
@@ -148,7 +148,7 @@ export function createEntryReader(agent: EntryDeps): DescribeEntry {
   const starts = new LRUCache<string, number[]>({ max: foldersMax, memoMethod: () => [] });
   return async (asked, exchange) => {
     const { cid, names: inCid } = cidReferenceOf(
-      await agent.pinset.references.resolveName(asked.cid, asked),
+      await agent.pinset.references.resolveName(asked.cid),
     );
     const path = pathInside([...inCid, asked.path].join('/'), 'path') ?? '';
     const names = path === '' ? [] : path.split('/');

@@ -4,7 +4,8 @@ import { z } from 'zod';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
 import { localRead } from '../../pins/api.ts';
 import { cidField } from '../../wire/pin-fields.ts';
-import { consistency, limit, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
+import { limit, readFields, wholeNumber } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { byReference } from '../server/name-tokens.ts';
 import { type Route, route } from '../server/route.ts';
 import type { DescribeEntry, EntryDeps } from './file-entry.ts';
@@ -18,8 +19,7 @@ const entryQuery = z.strictObject({
   contains: name.describe('Only entries whose names contain this, in any case'),
   offset: wholeNumber(0).default(0),
   limit,
-  consistency,
-  timeoutMs,
+  ...readFields,
 });
 const entryAnswers = {
   200: { description: "A file's size and type, or a page of a folder", schema: 'FileEntry' },
@@ -40,6 +40,7 @@ export function createFileRoutes(agent: EntryDeps): Route[] {
       url: '/v1/files',
       summary: 'Pins, or with `tree` names and loose pins, by name, size or date',
       access: 'read',
+      confirms: 'always',
       query: z.strictObject({
         sort: z.enum(fileOrders).default('name'),
         descending,
@@ -50,6 +51,7 @@ export function createFileRoutes(agent: EntryDeps): Route[] {
         after: cursorSchema.optional(),
         offset: wholeNumber(0, offsetMax).default(0),
         limit,
+        ...readFields,
       }),
       answers: { 200: { description: 'A page, and the totals of all pages', schema: 'FilePage' } },
       handle: async ({ query }, { reply }) => {
@@ -73,6 +75,7 @@ export function createFileRoutes(agent: EntryDeps): Route[] {
       forOneName: byReference,
       summary: 'Describes a pinned file, or lists one level of a pinned folder',
       access: 'read',
+      confirms: 'names',
       params: z.object({ cid: cidField }),
       query: entryQuery,
       answers: entryAnswers,
@@ -86,6 +89,7 @@ export function createFileRoutes(agent: EntryDeps): Route[] {
       forOneName: byReference,
       summary: 'Describes a file, or lists one level of a folder, inside a pin',
       access: 'read',
+      confirms: 'names',
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),
       query: entryQuery,
       answers: entryAnswers,

@@ -66,6 +66,7 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
       url: '/v1/tokens',
       summary: 'The tokens that were made, newest first, without their texts',
       access: 'read',
+      confirms: 'if-possible',
       answers: {
         200: {
           description: 'Tokens',

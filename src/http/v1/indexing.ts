@@ -4,7 +4,8 @@ import { z } from 'zod';
 import { reindexedAtOnce } from '../../pins/indexing.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { after, limit, timeoutMs, withFreshness } from '../server/fields.ts';
+import { after, limit, timeoutMs } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { type Route, route } from '../server/route.ts';
 
 export function createIndexingRoutes(
@@ -17,6 +18,7 @@ export function createIndexingRoutes(
       url: '/v1/indexing',
       summary: "The progress of indexing, what failed and why, and the size of this node's index",
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({ limit }),
       answers: {
         200: { description: 'At most `limit` problems of each kind', schema: 'IndexingReport' },

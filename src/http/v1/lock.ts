@@ -13,13 +13,8 @@ import {
 } from '../../wire/lock.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import {
-  idempotencyKeyOf,
-  orDuration,
-  timeoutMs,
-  wholeNumber,
-  withFreshness,
-} from '../server/fields.ts';
+import { idempotencyKeyOf, orDuration, timeoutMs, wholeNumber } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { type Route, route } from '../server/route.ts';
 
 const params = z.object({ name: z.string().regex(lockNamePattern, takesLockName) });
@@ -44,6 +39,7 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       url: '/v1/locks',
       summary: 'The locks that are held, as this node knows them',
       access: 'read',
+      confirms: 'if-possible',
       answers: { 200: { description: 'The locks, by name', schema: 'LockList' } },
       handle: async (_, { reply }) =>
         withFreshness(reply, agent.freshness(), { locks: await agent.locks().list() }),
@@ -54,6 +50,7 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       url: '/v1/locks/{name}',
       summary: 'One lock, as this node knows it',
       access: 'read',
+      confirms: 'if-possible',
       params,
       answers: {
         200: { description: 'The lock', schema: 'KnownLock' },

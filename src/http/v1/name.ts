@@ -17,7 +17,7 @@ import {
 import { carType } from '../../content/formats/media-type.ts';
 import type { Destination, Move, Moved } from '../../names/changes.ts';
 import { domainsMax, keepMax } from '../../names/rules.ts';
-import type { Reading } from '../../pins/api.ts';
+import { localRead } from '../../pins/api.ts';
 import { type PublicAddress, type PublicGateway, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
@@ -27,16 +27,16 @@ import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import {
   confirmMany,
-  consistency,
   expectedVersion,
   expectedVersionOf,
   idempotencyKeyOf,
   limit,
   nameField,
+  readFields,
   timeoutMs,
   wholeNumber,
-  withFreshness,
 } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { byNameParam } from '../server/name-tokens.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
@@ -45,7 +45,7 @@ import { createNameFileRoutes } from './name-files.ts';
 import { shownFallback } from './public.ts';
 
 const params = z.object({ name: nameField });
-const readQuery = z.strictObject({ consistency, timeoutMs });
+const readQuery = z.strictObject(readFields);
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const oneDomain = z.string().overwrite(asciiDomain).refine(isSiteDomain, takesDomain);
 const domain = z
@@ -112,8 +112,8 @@ export function createNameRoutes(
     return { name, cid, version, ...shownSettings(name, cid, settings), ...outcome };
   }
 
-  async function read(name: string, how: Reading, { reply }: Exchange) {
-    const { value: record, ...fresh } = await agent.query('names.get', { name }, how);
+  async function read(name: string, { reply }: Exchange) {
+    const { value: record, ...fresh } = await agent.query('names.get', { name }, localRead);
     if (record !== null) return { record, fresh };
     throw new ProblemError('not-found', noName(name).message, withFreshness(reply, fresh, {}));
   }
@@ -152,13 +152,14 @@ export function createNameRoutes(
       url: '/v1/names',
       summary: 'Names in alphabetical order, with their current versions',
       access: 'read',
+      confirms: 'always',
       query: readQuery.extend({ after: nameField.optional(), limit }),
       answers: {
         200: { description: '`next` goes into `after`, null at the end', schema: 'NamePage' },
       },
       handle: async ({ query }, { reply }) => {
         const page = { after: query.after ?? null, limit: query.limit };
-        const { value, ...fresh } = await agent.query('names.list', page, query);
+        const { value, ...fresh } = await agent.query('names.list', page, localRead);
         const current = value.names.map(({ versions }) => versions[0]);
         const marked = await published.mark(current);
         const listed = value.names.map((one, at) =>
@@ -173,12 +174,13 @@ export function createNameRoutes(
       url: '/v1/names/{name}',
       summary: "A name's current version",
       access: 'read',
+      confirms: 'always',
       forOneName: byNameParam,
       params,
       query: readQuery,
       answers: { 200: { description: 'The name', schema: 'FreshName' }, 404: absent },
-      handle: async ({ params, query }, exchange) => {
-        const { record, fresh } = await read(params.name, query, exchange);
+      handle: async ({ params }, exchange) => {
+        const { record, fresh } = await read(params.name, exchange);
         exchange.reply.header('etag', `"${record.versions[0].version}"`);
         const cidPublic = await published.has(record.versions[0].cid);
         const traffic = trafficOf(record.name);
@@ -193,6 +195,7 @@ export function createNameRoutes(
       url: '/v1/names/{name}/history',
       summary: 'The versions that a name keeps pinned',
       access: 'read',
+      confirms: 'always',
       params,
       query: readQuery.extend({
         path: z
@@ -203,7 +206,7 @@ export function createNameRoutes(
       }),
       answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
       handle: async ({ params: { name }, query }, exchange) => {
-        const { record, fresh } = await read(name, query, exchange);
+        const { record, fresh } = await read(name, exchange);
         const history = await (query.path === undefined
           ? names.history(record)
           : names.historyAt(record, query.path, readersOf(agent)(exchange).signal));
@@ -231,6 +234,7 @@ export function createNameRoutes(
       url: '/v1/names/{name}/diff',
       summary: 'The paths that differ between two versions, by default the last two',
       access: 'read',
+      confirms: 'always',
       params,
       query: readQuery.extend({
         from: wholeNumber(1).optional(),
@@ -243,7 +247,7 @@ export function createNameRoutes(
         413: { description: 'The folders that differ are too large or too deep' },
       },
       handle: async ({ params: { name }, query }, exchange) => {
-        const { record } = await read(name, query, exchange);
+        const { record } = await read(name, exchange);
         const { signal } = readersOf(agent)(exchange);
         return { name, ...(await names.diff(record, query, signal)) };
       },

@@ -18,6 +18,7 @@ export const createNetworkKeyRoutes = (agent: Pick<Agent, 'operations'>): Route[
     url: '/v1/network-keys',
     summary: 'The network keys by fingerprint, and which member has followed',
     access: 'read',
+    confirms: 'if-possible',
     answers: { 200: { description: 'Keys and members', schema: 'NetworkKeys' } },
     handle: () => agent.operations.networkKeys.show(),
   }),

@@ -17,10 +17,11 @@ import {
   expectedVersionOf,
   limit,
   orDuration,
+  readFields,
   timeoutMs,
-  withFreshness,
   writeOptionsOf,
 } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 
 const batchItemsMax = 1000;
@@ -93,7 +94,8 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
       url: '/v1/pins',
       summary: 'Pins in the order of their CIDs, with their copies',
       access: 'read',
-      query: z.strictObject({ after, limit, ...pinFilter.shape }),
+      confirms: 'always',
+      query: z.strictObject({ after, limit, ...pinFilter.shape, ...readFields }),
       answers: {
         200: {
           description:
@@ -114,8 +116,9 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
       url: '/v1/pins/{cid}',
       summary: 'One pin with its copies per node',
       access: 'read',
+      confirms: 'always',
       params: cidParams,
-      query: z.strictObject({}),
+      query: z.strictObject(readFields),
       answers: {
         200: { description: 'The pin', schema: 'FreshPin' },
         404: { description: 'Not pinned, as far as this node knows: `appliedIndex`' },

@@ -6,7 +6,7 @@ import { type PublicAddress, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Pinset } from '../agent.ts';
-import { timeoutMs } from '../server/fields.ts';
+import { readFields, timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const params = z.object({ cid: cidField });
@@ -36,6 +36,8 @@ export function createPublicRoutes(
       url: '/v1/public',
       summary: 'The names and pins that the public gateway serves',
       access: 'read',
+      confirms: 'always',
+      query: z.strictObject(readFields),
       answers: {
         200: {
           description: "With their URLs at this node's gateway, or else at another member's",

@@ -3,13 +3,13 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import type { Reading } from '../../pins/api.ts';
 import { type Answer, directions, type Place } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
 import { searchModes } from '../../wire/enums.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { consistency, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
+import { consistency, timeoutMs, wholeNumber } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { type Route, route } from '../server/route.ts';
 
 type Deps = Pick<Agent, 'pinset' | 'search'>;
@@ -17,7 +17,10 @@ type Deps = Pick<Agent, 'pinset' | 'search'>;
 const hitsMax = 200;
 const conditionsMax = 16;
 
-const reading = { consistency, timeoutMs };
+const reading = {
+  consistency: consistency.describe('`linearizable` fails unless the answer has every write'),
+  timeoutMs,
+};
 const nodeId = z.string().min(1).max(4096);
 const walk = {
   direction: z.enum(directions).default('out'),
@@ -67,8 +70,8 @@ const notHere = { 403: { description: 'This node is a witness, or has `index.ena
 const replyWith = <T extends object>(reply: FastifyReply, answer: Answer<unknown>, body: T) =>
   withFreshness(reply, answer, { ...body, notice: answer.notice });
 
-async function placeOf(agent: Deps, text: string, how: Reading): Promise<Place> {
-  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveSearched(text, how));
+async function placeOf(agent: Deps, text: string): Promise<Place> {
+  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveSearched(text));
   return { cid, path: names.join('/') };
 }
 
@@ -80,6 +83,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       url: '/v1/search',
       summary: 'Files by their words and their meaning, best first',
       access: 'read',
+      confirms: 'if-possible',
       query: filesQuery,
       answers: {
         200: {
@@ -91,7 +95,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       handle: async ({ query }, { reply }) => {
         const { q: words, mode, limit, mediaType, operators, label: labels = [] } = query;
         const { allVersions } = query;
-        const within = query.in === undefined ? undefined : await placeOf(agent, query.in, query);
+        const within = query.in === undefined ? undefined : await placeOf(agent, query.in);
         const answer = await agent
           .search()
           .files({ words, mode, limit, mediaType, labels, operators, within, allVersions }, query);
@@ -104,6 +108,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       url: '/v1/search/text',
       summary: 'A part of the text that was extracted from a file of a pin',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({
         cid: cidField,
         path: z.string().max(4096).default(''),
@@ -121,7 +126,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       },
       handle: async ({ query }, { reply }) => {
         const { offset, length } = query;
-        const place = await placeOf(agent, query.cid, query);
+        const place = await placeOf(agent, query.cid);
         const path = [place.path, query.path].filter(Boolean).join('/');
         const answer = await agent.search().text({ cid: place.cid, path, offset, length }, query);
         return replyWith(reply, answer, answer.value);
@@ -133,6 +138,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       url: '/v1/search/vector',
       summary: 'The rows of `embeddings` that are nearest to a vector, by cosine',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject(reading),
       body: vectorBody,
       answers: {
@@ -153,6 +159,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       url: '/v1/graph/neighbors',
       summary: 'The nodes and edges within `depth` steps of a node',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({
         node: nodeId,
         depth: wholeNumber(1, 10).default(1),
@@ -168,7 +175,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const node = await agent.pinset.references.resolveGraphNode(query.node, query);
+        const node = await agent.pinset.references.resolveGraphNode(query.node);
         const answer = await agent.search().neighbors({ ...query, node }, query);
         return replyWith(reply, answer, answer.value);
       },
@@ -179,6 +186,7 @@ export function createSearchRoutes(agent: Deps): Route[] {
       url: '/v1/graph/path',
       summary: 'A shortest path between two nodes, of at most `depth` steps',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({
         from: nodeId,
         to: nodeId,
@@ -194,8 +202,8 @@ export function createSearchRoutes(agent: Deps): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const from = await agent.pinset.references.resolveGraphNode(query.from, query);
-        const to = await agent.pinset.references.resolveGraphNode(query.to, query);
+        const from = await agent.pinset.references.resolveGraphNode(query.from);
+        const to = await agent.pinset.references.resolveGraphNode(query.to);
         const answer = await agent.search().path({ ...query, from, to }, query);
         return replyWith(reply, answer, answer.value);
       },

@@ -30,6 +30,7 @@ export function createSettingRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
       url: '/v1/settings',
       summary: 'Every setting of this node with its value, unit and source; secrets are masked',
       access: 'read',
+      confirms: 'if-possible',
       answers: {
         200: { description: 'The settings', schema: 'SettingList' },
       },
@@ -41,6 +42,7 @@ export function createSettingRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
       url: '/v1/settings/history',
       summary: 'The last 200 changes of cluster-wide settings',
       access: 'read',
+      confirms: 'if-possible',
       answers: {
         200: {
           description: 'Newest first; a null value means unset',

@@ -1,5 +1,6 @@
 /** The routes that make, list and remove secret links. */
 import { z } from 'zod';
+import { localRead } from '../../pins/api.ts';
 import { type PublicAddress, shareUrlOf } from '../../publish/address.ts';
 import { shareSecondsMax } from '../../publish/shares/rules.ts';
 import { timeText } from '../../system/time-text.ts';
@@ -7,7 +8,7 @@ import { cidField } from '../../wire/pin-fields.ts';
 import { type ShareRow, shareId, shareIdOf, sharePathPrefix } from '../../wire/share.ts';
 import type { Pinset } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { consistency, orDuration, timeoutMs } from '../server/fields.ts';
+import { orDuration, readFields, timeoutMs } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
 function shown(share: ShareRow): Sent<'Share'> {
@@ -64,9 +65,10 @@ export function createShareRoutes(
       url: '/v1/shares',
       summary: 'The shares that have not ended, newest first, without their links',
       access: 'read',
-      query: z.strictObject({ consistency, timeoutMs }),
+      confirms: 'always',
+      query: z.strictObject(readFields),
       answers: { 200: { description: 'Shares', schema: 'ShareList' } },
-      handle: async ({ query }) => ({ shares: (await shares.list(query)).map(shown) }),
+      handle: async () => ({ shares: (await shares.list(localRead)).map(shown) }),
     }),
     route({
       operationId: 'deleteShare',

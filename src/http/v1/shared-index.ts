@@ -5,7 +5,7 @@
 
 import { z } from 'zod';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
-import { timeoutMsDefault } from '../../pins/api.ts';
+import { localRead, timeoutMsDefault } from '../../pins/api.ts';
 import type { EntryChange } from '../../pins/index-entries.ts';
 import { indexTypes } from '../../wire/fields.ts';
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
@@ -13,19 +13,19 @@ import type { Agent } from '../agent.ts';
 import { hasScope } from '../server/access.ts';
 import {
   after,
-  consistency,
   expectedVersion,
   expectedVersionOf,
   limit,
   noNumber,
   orDuration,
+  readFields,
   timeoutMs,
   timeoutMsIfGiven,
   timeoutMsMax,
   wholeNumber,
-  withFreshness,
   writeOptionsOf,
 } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import { type Exchange, type Route, route } from '../server/route.ts';
 import { createIndexWait, waitMsMax } from './index-wait.ts';
 
@@ -39,9 +39,7 @@ function batchTimeoutMs(operations: readonly unknown[]): number {
   return Math.min(timeoutMsMax, timeoutMsDefault + transitMs);
 }
 
-const committedText =
-  'Committed, and durable on a majority. A read on a follower may lack it for a moment, ' +
-  'unless it asks for `consistency=linearizable`';
+const committedText = 'Committed, and durable on a majority';
 
 const key = z.string().min(1).max(keyCharactersMax);
 const ownKey = key.refine(
@@ -67,8 +65,7 @@ const writeHeaders = {
 type IndexKey = z.infer<typeof keyParams>;
 
 const readQuery = z.strictObject({
-  consistency,
-  timeoutMs,
+  ...readFields,
   unlessVersion: wholeNumber(0).optional(),
   waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
 });
@@ -79,10 +76,9 @@ export function createIndexRoutes(
   const entries = agent.pinset.index;
   const untilOther = createIndexWait(agent);
 
-  async function read(params: IndexKey, wanted: z.infer<typeof consistency>, timeout: number) {
+  async function read(params: IndexKey) {
     const args = { index: params.type, key: params.key };
-    const options = { consistency: wanted, timeoutMs: timeout };
-    const fresh = await agent.query('index.get', args, options);
+    const fresh = await agent.query('index.get', args, localRead);
     if (fresh.value !== null || kindOf(params.type, params.key) === null)
       return { fresh, entry: fresh.value };
     const range = { index: params.type, prefix: params.key, after: null, limit: 1 };
@@ -103,11 +99,9 @@ export function createIndexRoutes(
         unlessVersion,
         'It goes with waitMs, the longest time to wait for another version',
       );
-    const first = await read(params, query.consistency, query.timeoutMs);
+    const first = await read(params);
     if (waitMs === undefined) return first;
-    // After the first read a local read suffices: the replica only gets newer.
-    const readAgain = () => read(params, 'local', query.timeoutMs);
-    return untilOther(first, readAgain, { unlessVersion, waitMs }, request.raw);
+    return untilOther(first, () => read(params), { unlessVersion, waitMs }, request.raw);
   }
 
   async function write(
@@ -129,14 +123,14 @@ export function createIndexRoutes(
       url: '/v1/index/{type}',
       summary: 'Entries of one index in the order of their keys; reserved ones only with `derived`',
       access: 'read',
+      confirms: 'always',
       params: typeParams,
       query: z.strictObject({
         prefix: z.string().max(keyCharactersMax).optional(),
         derived: z.stringbool().default(false),
         after,
         limit,
-        consistency,
-        timeoutMs,
+        ...readFields,
       }),
       answers: {
         200: {
@@ -154,7 +148,7 @@ export function createIndexRoutes(
           derived: query.derived,
           hidePrivate: !hasScope(request, 'admin'),
         };
-        const fresh = await agent.query('index.list', args, query);
+        const fresh = await agent.query('index.list', args, localRead);
         if (!query.derived && !isReserved(prefix ?? ''))
           return withFreshness(reply, fresh, fresh.value);
         const page = await agent
@@ -198,6 +192,7 @@ export function createIndexRoutes(
         'One entry with its version; with `waitMs` as soon as that is another one than ' +
         '`unlessVersion` (left out or 0: as soon as there is one)',
       access: 'read',
+      confirms: 'always',
       params: keyParams,
       query: readQuery,
       answers: {

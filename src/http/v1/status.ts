@@ -9,7 +9,8 @@ import { unknownMember } from '../../node/replica/unknown-member.ts';
 import { type LoopRecord, loopRecords } from '../../system/loop-registry.ts';
 import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
-import { askedNode, relayRefusals, withFreshness } from '../server/fields.ts';
+import { askedNode, relayRefusals } from '../server/fields.ts';
+import { withFreshness } from '../server/fresh-reads.ts';
 import type { HttpMetrics } from '../server/http-metrics.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
@@ -33,6 +34,7 @@ export function createStatusRoutes(
       probe: true,
       summary: 'The status of a node: cluster, election, members, log, replication',
       access: 'read',
+      confirms: 'if-possible',
       // Load balancers and scrapers add parameters of their own.
       query: z.object({ node: askedNode }),
       answers: { 200: { description: 'The status page', schema: 'Status' }, ...relayRefusals },
@@ -56,6 +58,7 @@ export function createStatusRoutes(
       url: '/v1/members',
       summary: 'Every member with role, addresses, state and the time since it was last seen',
       access: 'read',
+      confirms: 'if-possible',
       answers: {
         200: {
           description: 'Members',
@@ -73,6 +76,7 @@ export function createStatusRoutes(
       url: '/v1/members/{name}',
       summary: 'One member with its resources and the age of each',
       access: 'read',
+      confirms: 'if-possible',
       params: z.object({ name: z.string().min(1).max(128) }),
       answers: {
         200: { description: 'The member', schema: 'MemberDetail' },

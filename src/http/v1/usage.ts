@@ -55,6 +55,7 @@ export function createUsageRoutes(agent: Deps): Route[] {
       url: '/v1/usage',
       summary: 'Pins, bytes, free space and the forecast for each node, and totals by label',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({ limit }),
       answers: { 200: { description: '`limit` bounds the labels and the names', schema: 'Usage' } },
       handle: async ({ query }) => {

@@ -19,6 +19,7 @@ export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
       url: '/v1/what-if',
       summary: 'What would happen if these members (a,b) or this zone were lost; changes nothing',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({ lose: repeatable, zone: repeatable }),
       answers: {
         200: { description: "From this node's view of the cluster", schema: 'LossOutcome' },
@@ -37,6 +38,7 @@ export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
       url: '/v1/what-if/add',
       summary: 'What a new machine with this many bytes of room would receive; changes nothing',
       access: 'read',
+      confirms: 'if-possible',
       query: z.strictObject({
         bytes: wholeNumber(1),
         zone: z.string().min(1).max(63).default('default'),

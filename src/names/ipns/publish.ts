@@ -11,7 +11,7 @@ import { isName, takesName } from '../../content/formats/name-reference.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { generateNameKey } from '../../content/ipns/records.ts';
 import type { Rights } from '../../node/access/api.ts';
-import { latestRead, localRead } from '../../pins/api.ts';
+import { latestRead, localRead, type Reading } from '../../pins/api.ts';
 import { existingName, resolvePathCid } from '../../pins/references.ts';
 import { checkUnlimited } from '../../pins/rights.ts';
 import { pagesOf } from '../../system/pages.ts';
@@ -27,9 +27,9 @@ export interface ListedKey {
 }
 
 /** The name with this name, domain or IPNS name, in any spelling. */
-async function findName(deps: NameDeps, text: string, timeoutMs: Ms): Promise<NameRecord | null> {
+async function findName(deps: NameDeps, text: string, how: Reading): Promise<NameRecord | null> {
   const id = ipnsIdOf(text) ?? text;
-  return (await deps.query('names.find', { id }, latestRead(timeoutMs))).value;
+  return (await deps.query('names.find', { id }, how)).value;
 }
 
 function checkMaster({ role }: NameDeps): void {
@@ -56,10 +56,11 @@ export async function generateKey(
   return { name, id: await importKey(deps, change, { file, replaces: false }) };
 }
 
-export async function listKeys(deps: NameDeps, timeoutMs: Ms): Promise<ListedKey[]> {
+export async function listKeys(deps: NameDeps): Promise<ListedKey[]> {
+  await deps.confirm('required');
   const keys: ListedKey[] = [];
   const page = async (after: string | null) =>
-    (await deps.query('names.list', { after }, latestRead(timeoutMs))).value;
+    (await deps.query('names.list', { after }, localRead)).value;
   for await (const { names } of pagesOf(page))
     for (const { name, settings } of names)
       if (settings.ipns !== null) keys.push({ name, id: settings.ipns.id });
@@ -81,7 +82,7 @@ export async function publishRecord(
   deps: NameDeps,
   { key, creates, value, timeoutMs }: Publication,
 ): Promise<{ id: string; path: string }> {
-  const found = await findName(deps, key, timeoutMs);
+  const found = await findName(deps, key, latestRead(timeoutMs));
   if (!found?.settings.ipns) {
     if (!creates) throw new AgentError('not-found', 'no key by the given name or PeerID was found');
     checkMaster(deps);
@@ -110,12 +111,9 @@ export async function publishRecord(
 }
 
 /** What a public name points to, or what was last published for a private one; otherwise null. */
-export async function publishedPath(
-  deps: NameDeps,
-  text: string,
-  timeoutMs: Ms,
-): Promise<string | null> {
-  const found = await findName(deps, text, timeoutMs);
+export async function publishedPath(deps: NameDeps, text: string): Promise<string | null> {
+  await deps.confirm('required');
+  const found = await findName(deps, text, localRead);
   if (found === null) return null;
   const { published, public: isPublic } = found.settings;
   const { cid } = found.versions[0];

@@ -106,6 +106,7 @@ function defaults(): Record<string, unknown> {
     httpHosts: [],
     openProbes: false,
     readToken: 'auto',
+    consistency: 'linearizable',
     http: {},
     meshHost: anyHost,
     meshPort: 4101,

@@ -160,6 +160,8 @@ export const configSchema = z.strictObject({
   openProbes: z.boolean(),
   /** Which reads on a loopback port need the token. @default auto */
   readToken: readTokenSchema,
+  /** With `local`, reads need no leader and may be old. @default linearizable */
+  consistency: z.enum(['linearizable', 'local']),
   http: httpSchema,
   /** Address the mesh listens on. @default 0.0.0.0 */
   meshHost: listenHost,

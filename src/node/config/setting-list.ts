@@ -19,6 +19,7 @@ const descriptions: Readonly<Record<string, string>> = {
   httpHosts: 'Extra names allowed in the Host header',
   openProbes: 'Probes and metrics need no token',
   readToken: 'Which reads need a token: auto, always or beyond-loopback',
+  consistency: 'With local, reads need no leader and may be old',
   'http.tls': 'TLS for the HTTP and MCP ports',
   'http.tls.certFile': 'TLS certificate of the HTTP and MCP ports, with its chain',
   'http.tls.keyFile': 'Private key of the TLS certificate',

@@ -31,7 +31,7 @@ export type FindShare = (secret: string) => Promise<OpenShare | null>;
 
 export type ShareDeps = Pick<
   PublishDeps,
-  'query' | 'freshness' | 'reachedWallMs' | 'clusterWallMs'
+  'query' | 'confirm' | 'freshness' | 'reachedWallMs' | 'clusterWallMs'
 >;
 
 export const noShare = (): AgentError =>

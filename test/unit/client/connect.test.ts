@@ -5,7 +5,7 @@ import { agent, answer, deadUrl, hangUp, refuse } from './servers.ts';
 
 test('a command about this node stays with the first agent that answers', async () => {
   const [first, second] = [await agent([refuse('unavailable', 503)]), await agent([answer({})])];
-  const agents = connect({ url: await deadUrl() }, { url: first.url }, { url: second.url });
+  const agents = connect([{ url: await deadUrl() }, { url: first.url }, { url: second.url }]);
   const client = await firstAnswering(agents);
   await expect(client.getStatus()).rejects.toMatchObject({ code: 'unavailable', url: first.url });
   expect(second.seen).toEqual([]);

@@ -462,7 +462,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       oneSided: [],
     }),
     healMesh: async () => ({ redialled: ['a'], asked: ['b', 'c'], rejoined: [] }),
-    readIndex: async () => undefined,
+    confirm: async (_need, asked) => asked?.consistency !== 'local',
     freshness: () => ({ appliedIndex: bench.log.index(), staleMs: 12.5 }),
     recovery: {
       plan: async () => {

@@ -8,7 +8,7 @@ function createFollower() {
   const rounds: { confirm(): void; fail(why: Error): void }[] = [];
   const reads = createSharedReads({
     freshness: () => ({ appliedIndex: state.applied }),
-    readIndex: () =>
+    confirm: () =>
       new Promise<void>((resolve, fail) => {
         const { committed } = state;
         function confirm() {

@@ -42,7 +42,7 @@ import {
 } from '../users-pins.ts';
 import { expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
 
-type Deps = Pick<Agent, 'reads' | 'pinset' | 'status' | 'member'>;
+type Deps = Pick<Agent, 'reads' | 'pinset' | 'status' | 'member' | 'confirm'>;
 
 const pageSize = 500;
 const noContent = 204;
@@ -132,7 +132,7 @@ async function statusOf(agent: Deps, text: string, peers: readonly MemberRow[]) 
 /** A filter leaves out the peers in other states, and the pins that have no peer left. */
 async function* statuses(agent: Deps, options: Options, filter = options.text('filter')) {
   const states = statesIn(filter);
-  await agent.pinset.pins.catchUp();
+  await agent.confirm('required');
   const peers = await shownPeers(agent, options);
   const cids = options.text('cids')?.split(',');
   for (const cid of cids ?? []) yield await statusOf(agent, cid, peers);
@@ -173,7 +173,7 @@ export function createRestPinRoutes(agent: Deps): Route[] {
   }
 
   async function status(options: Options, exchange: Exchange) {
-    await agent.pinset.pins.catchUp();
+    await agent.confirm('required');
     return statusOf(agent, paramsOf(exchange).cid, await shownPeers(agent, options));
   }
 

@@ -48,6 +48,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       url: '/api/dashboard/cluster/{which}/pins',
       summary: 'The pins as the daemon itself lists them',
       access: 'read',
+      confirms: 'if-possible',
       params,
       query: z.object({
         offset: z.coerce.number().int().min(0).default(0),

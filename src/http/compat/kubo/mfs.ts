@@ -13,7 +13,7 @@ import { type Entry, loadEntry, resolvePath } from '../../../content/formats/res
 import { importFolderNode } from '../../../content/formats/unixfs-import.ts';
 import type { FileChange, NameEdit } from '../../../names/edits.ts';
 import { beyondName } from '../../../node/access/api.ts';
-import { latestRead } from '../../../pins/api.ts';
+import { localRead } from '../../../pins/api.ts';
 import { blockLoader } from '../../../pins/references.ts';
 import type { Agent } from '../../agent.ts';
 import { callerOf, onlyNameOf } from '../../server/access.ts';
@@ -24,7 +24,7 @@ import type { Exchange } from '../../server/route.ts';
 import type { Call } from './command.ts';
 import { targetOf } from './paths.ts';
 
-export type MfsDeps = Pick<Agent, 'reads' | 'pinset' | 'query'>;
+export type MfsDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm'>;
 
 export const mfsName = 'mfs';
 
@@ -153,7 +153,8 @@ export const nameOf = ({ request }: Exchange): string => onlyNameOf(request) ?? 
 
 /** It has every edit that any node has acknowledged. A name that is missing is an empty folder. */
 export async function rootOf(agent: MfsDeps, exchange: Exchange): Promise<MfsNode> {
-  const { value } = await agent.query('names.get', { name: nameOf(exchange) }, latestRead());
+  await agent.confirm('required');
+  const { value } = await agent.query('names.get', { name: nameOf(exchange) }, localRead);
   return value === null ? emptyFolder() : rootAt(agent, value.versions[0].cid);
 }
 

@@ -49,7 +49,7 @@ async function remove({ pinset }: Deps, { args, request }: Call): Promise<object
 }
 
 async function list({ pinset }: Deps) {
-  const keys = await pinset.names.keys(timeoutMs);
+  const keys = await pinset.names.keys();
   return { Keys: keys.map(({ name, id }) => ({ Name: name, Id: id })) };
 }
 

@@ -5,7 +5,6 @@ import type { BlockLoader } from '../../../content/formats/car-file.ts';
 import { cidReferenceOf } from '../../../content/formats/cid-reference.ts';
 import { parseCid } from '../../../content/formats/cid-text.ts';
 import { resolvePath } from '../../../content/formats/resolve-path.ts';
-import { timeoutMsDefault } from '../../../pins/api.ts';
 import { blockLoader } from '../../../pins/references.ts';
 import type { Agent } from '../../agent.ts';
 
@@ -17,7 +16,7 @@ const ipnsPrefix = /^(\/ipns\/|ipns:\/\/)/;
 /** The prefix of `given` may be missing. */
 export async function resolveIpns({ names }: Pinset, given: string): Promise<string> {
   const [name = '', ...below] = given.replace(ipnsPrefix, '').split('/');
-  const path = await names.publishedPath(name, timeoutMsDefault);
+  const path = await names.publishedPath(name);
   if (path !== null) return [path, ...below].join('/');
   throw new AgentError('not-found', 'could not resolve name: this cluster has not published it');
 }

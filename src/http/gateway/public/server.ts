@@ -25,7 +25,7 @@ import { partsOf } from '../response.ts';
 import type { AccessLog } from './access-log.ts';
 import { createRouting, routingPrefix } from './routing.ts';
 import { createShares } from './shares.ts';
-import { createSites } from './sites.ts';
+import { createSites, type Sites } from './sites.ts';
 import type { VisitorLimits } from './visitor-limits.ts';
 import type { BlockPace } from './visitors.ts';
 import { createVisits } from './visits.ts';
@@ -145,9 +145,18 @@ export function createPublicServer(
     return exchange.reply.header('cache-control', 'no-store').send('ok\n');
   }
 
+  /** What lies at a CID can't change, and neither can the answer of the probe. */
+  async function currentPlaceOf(exchange: Exchange): ReturnType<Sites['placeOf']> {
+    const place = await sites.placeOf(exchange);
+    if (place === null ? exchange.request.url === '/livez' : place.space === 'ipfs') return place;
+    const { staleMs } = await content.catchUp();
+    if (staleMs) exchange.reply.header('bellwether-stale-ms', String(Math.round(staleMs)));
+    return sites.placeOf(exchange);
+  }
+
   async function handle(exchange: Exchange): Promise<unknown> {
     const { request, reply } = exchange;
-    const place = await sites.placeOf(exchange);
+    const place = await currentPlaceOf(exchange);
     if (place?.record) visits.name(exchange, place.record.name);
     if (place?.space === 'ipfs') visits.name(exchange, otherSites.cid);
     if (place !== null) return sites.send(exchange, place);

@@ -304,14 +304,17 @@ test('a condition that fails is answered before the body has ended', async () =>
   }
 });
 
-test('a read of a name can be linearizable', async () => {
-  const { agent, putFile, call } = await setUp();
+test('a read of a name is confirmed, and one by its CID is not', async () => {
+  const { agent, putFile, call, json } = await setUp();
   await putFile('a', '1');
-  const query = vi.spyOn(agent, 'query');
+  const [{ cid }] = await json('name', 'ls');
+  const confirm = vi.spyOn(agent, 'confirm');
   for (const route of ['content', 'files']) {
-    query.mockClear();
-    expect((await call('GET', `/v1/${route}/@home/a?consistency=linearizable`)).status).toBe(200);
-    expect(query.mock.calls[0]).toMatchObject(['names.get', {}, { consistency: 'linearizable' }]);
+    confirm.mockClear();
+    expect((await call('GET', `/v1/${route}/${cid}/a`)).status).toBe(200);
+    expect(confirm).not.toHaveBeenCalled();
+    expect((await call('GET', `/v1/${route}/@home/a`)).status).toBe(200);
+    expect(confirm.mock.calls).toMatchObject([['required', {}]]);
   }
 });
 

@@ -1,6 +1,8 @@
 /** What the commands on a name tell a person. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { createConfirm } from '../../../../src/node/replica/confirmations.ts';
 import { useStoredName } from './stored-name.ts';
 
 const setUp = await useStoredName();
@@ -28,17 +30,28 @@ test('a rollback of one file is refused with the command that does it', async ()
   expect([code, err]).toEqual([2, expect.stringContaining('bellwether cp @NAME:VERSION/path')]);
 });
 
-test("a read of a name warns if the node's copy of the log is old", async () => {
+test('without a leader a read of a name fails, and with --stale it warns of an old copy', async () => {
   const { cli, agent, home } = await setUp();
   expect((await cli('ls', '@app')).err).toBe('');
   const { query } = agent;
   agent.query = async (...asked) => ({ ...(await query(...asked)), staleMs: 60_000 });
+  const cutOff = {
+    read: () => Promise.reject(new AgentError('no-quorum', 'no leader is known')),
+    staleMs: () => 60_000,
+    status: () => ({ leader: null }),
+  };
+  agent.confirm = createConfirm({ replica: () => cutOff, setting: 'linearizable' });
   for (const words of [
     ['ls', '@app'],
     ['get', '@app/docs/a.txt', '-o', join(home, 'a.txt')],
-  ])
-    expect(await cli(...words)).toMatchObject({
+  ]) {
+    const advice = expect.stringMatching(/no leader is known.*use --stale\n/s);
+    expect(await cli(...words)).toMatchObject({ code: 5, out: '', err: advice });
+    expect(await cli(...words, '--stale')).toMatchObject({
       code: 0,
       err: expect.stringContaining('newer changes may be missing'),
     });
+  }
+  // A pin's name must not be taken for a wrong CID.
+  expect(await cli('pin', 'rm', 'notes.txt')).toMatchObject({ code: 5 });
 });

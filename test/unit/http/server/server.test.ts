@@ -332,7 +332,7 @@ describe('errors are problem documents', () => {
     ['PUT', '/v1/index/embeddings/k?expected_version=3', 'timeoutMs, expectedVersion'],
     ['GET', '/v1/index/embeddings/k?consistancy=linearizable', 'consistency, timeoutMs'],
     ['DELETE', '/v1/pins/bafy?version=3', 'timeoutMs, expectedVersion'],
-    ['GET', '/v1/pins?consistency=linearizable', 'after, limit'],
+    ['GET', '/v1/pins?stale=true', 'after, limit'],
     ['POST', '/v1/content?name=x&copies=5', 'name, min, max'],
     ['GET', '/v1/content/bafy?lst=true', 'list'],
     ['GET', '/v1/events?since=5', 'after, limit'],
@@ -388,9 +388,9 @@ describe('errors are problem documents', () => {
     },
   );
 
-  test('the state of one pin takes no parameter, so none is ignored', async () => {
+  test('the list of locks takes no parameter, so none is ignored', async () => {
     const { server } = portOf();
-    const answer = await server.inject('/v1/pins/bafy?consistency=linearizable');
+    const answer = await server.inject('/v1/locks?consistency=linearizable');
     expect([answer.statusCode, answer.json().detail]).toEqual([
       400,
       'query: Unrecognized key: "consistency"; it takes none',

@@ -41,7 +41,7 @@ describe('index entries', () => {
       version: 3,
       updatedAtMs: expect.any(Number),
       appliedIndex: 3,
-      staleMs: 12.5,
+      staleMs: 0,
     });
     expect(got.headers.etag).toBe('"3"');
     expect(got.headers['bellwether-applied-index']).toBe('3');

@@ -42,6 +42,7 @@ describe('sources', () => {
       httpPort: 9099,
       openProbes: false,
       readToken: 'auto',
+      consistency: 'linearizable',
       mdns: false,
       startCluster: false,
       workersMayLead: true,
