@@ -26,7 +26,7 @@ import { isMember, reached } from './quorum.ts';
 import { chooseDirect, progressOf } from './replicate.ts';
 import type { RaftState } from './state.ts';
 import { isVoteless } from './voter-liveness.ts';
-import { nextVoters, type VoterInput, votersWithout } from './voters.ts';
+import { eligibleOf, nextVoters, type VoterInput, votersWithout } from './voters.ts';
 
 /** Maximum number of queued changes. */
 const changesMax = 64;
@@ -115,11 +115,32 @@ export function driveChanges(core: RaftState, lead: LeaderState): void {
     }
     if (refused) settleOrigin(core, next.origin, { type: 'refused', ...refused });
   }
+  applyVoterRule(core, lead, 1);
+}
+
+/** A cluster with fewer voters tolerates no loss, so it is in a hurry to get more. */
+const tolerantVoters = 3;
+
+const isGrowing = ({ log }: RaftState): boolean => log.configuration.voters.length < tolerantVoters;
+
+/** A new standby counts as not dialable until its answer to a heartbeat says otherwise. */
+export const isAwaited = (core: RaftState, lead: LeaderState, peer: PeerId): boolean =>
+  isGrowing(core) && lead.progress.get(peer)?.cannotLead === 'not-dialable';
+
+/** Called for each answer. Promotes the standbys at once if they are enough to end the hurry. */
+export function promoteEarly(core: RaftState, lead: LeaderState, from: PeerId): void {
+  const { members, voters } = core.log.configuration;
+  if (core.lead !== lead || !isGrowing(core) || voters.includes(from)) return;
+  applyVoterRule(core, lead, Math.min(tolerantVoters, eligibleOf(members)));
+}
+
+function applyVoterRule(core: RaftState, lead: LeaderState, votersMin: number): void {
   if (lead.changes.length > 0 || busy(core, lead) || lead.transfer || lead.leaseDropped) return;
   // A paused cluster keeps its voters unless an operator changes them.
   if (core.local.paused) return;
   const change = nextVoters(voterInputOf(core, lead, core.log.configuration.members));
-  if (change && answered(core, lead, change.voters)) enterJoint(core, lead, null, change.voters);
+  if (change === null || change.voters.length < votersMin) return;
+  if (answered(core, lead, change.voters)) enterJoint(core, lead, null, change.voters);
 }
 
 function voterInputOf(
@@ -144,7 +165,8 @@ function candidateOf(core: RaftState, lead: LeaderState, peer: PeerId) {
   const quietMs = nowMs - Math.min(progress.lastAckMs, ...failing.filter((ms) => ms !== null));
   const past = lead.commits.findLast((item) => item.atMs <= nowMs - electionMsMax);
   const heard = progress.cannotLead !== 'unheard';
-  const near = past !== undefined && progress.match >= past.index;
+  // A new leader has no sample that old, but a standby may have all committed entries.
+  const near = progress.match >= (past?.index ?? core.commit);
   const isNarrow = core.local.narrowPeers.includes(peer);
   const since = progress.steadySinceMs;
   return {

@@ -10,7 +10,7 @@ import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { AppendReply, HeartbeatReply } from '../wire/consensus-message.ts';
 import type { StateReason } from '../wording/election-text.ts';
 import type { Campaign } from './ballot.ts';
-import { driveChanges, onOwnCommit } from './conf-change.ts';
+import { driveChanges, isAwaited, onOwnCommit, promoteEarly } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';
 import { advanceCommit } from './follower.ts';
 import { abandonOwn, onLeaderKnown } from './forward.ts';
@@ -139,7 +139,8 @@ export function beat(core: RaftState, lead: LeaderState, spared: readonly PeerId
   const standbysToo = lead.round % standbyHeartbeats === 1;
   for (const peer of lead.direct) {
     if (spared.includes(peer)) continue;
-    if (standbysToo || isVoter(core.log.configuration, peer)) heartbeatTo(core, lead, peer, true);
+    const isDue = standbysToo || isVoter(core.log.configuration, peer);
+    if (isDue || isAwaited(core, lead, peer)) heartbeatTo(core, lead, peer, true);
   }
   const others = core.log.configuration.members.filter(
     ({ peerId }) => peerId !== core.id && !lead.direct.includes(peerId),
@@ -216,6 +217,7 @@ export function onHeartbeatReply(core: RaftState, from: PeerId, message: Heartbe
   core.rttMs = slowestVoterMs(core, lead);
   resolveReads(core, lead);
   driveTransfer(core, lead);
+  promoteEarly(core, lead, from);
 }
 
 /** The round trip that an election would take: to the slowest voter of the fastest majority. */
@@ -253,6 +255,7 @@ export function onAppendReply(core: RaftState, from: PeerId, message: AppendRepl
   }
   acknowledge(core, lead, progress, message.match);
   driveTransfer(core, lead);
+  promoteEarly(core, lead, from);
 }
 
 function acknowledge(
