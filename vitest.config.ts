@@ -1,4 +1,5 @@
 import { globSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -6,6 +7,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
 const root = import.meta.dirname;
+const cores = availableParallelism();
 
 // Only the search tests load the embedding model. Agents inherit this.
 process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
@@ -20,7 +22,7 @@ const modules: Options = {
   testTimeout: 60_000,
   hookTimeout: 30_000,
   expect: { poll: { timeout: 30_000 } },
-  maxWorkers: 2,
+  maxWorkers: cores,
 };
 /** Node loads the sources itself. Vite's runner would make each use of an import a getter call. */
 const native: Options = { experimental: { viteModuleRunner: false, nodeLoader: false } };
@@ -30,6 +32,8 @@ const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60
 
 /** Tests that start agents. Their waits have deadlines that report the state of each node. */
 const agents: Options = { testTimeout: 300_000, hookTimeout: 120_000, maxWorkers: 1 };
+/** These stages are bound by the processor. `createCluster` says what a lean cluster leaves out. */
+const leanAgents: Options = { ...agents, env: { BELLWETHER_LEAN: '1' }, maxWorkers: cores };
 const slowAgents: Options = { ...agents, testTimeout: 600_000, hookTimeout: 300_000 };
 
 /** Whether the test file, or a helper that it imports, has this pattern. */
@@ -106,15 +110,19 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['modules-long', /^test\/unit\/.*\.long\.test\.ts$/, slowModules],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
-  ['agents-waiting', (file) => waitingAgents.includes(file), { ...agents, maxWorkers: 4 }],
-  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],
-  ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
+  [
+    'agents-waiting',
+    (file) => waitingAgents.includes(file),
+    { ...leanAgents, maxWorkers: 2 * cores },
+  ],
+  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: cores }],
+  ['daemons', /^test\/daemons\//, leanAgents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
-  ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
+  ['e2e', /^test\/e2e\//, leanAgents],
   [
     'integration-waiting',
     (file) => waiting.includes(file),
-    { ...slowModules, ...native, maxWorkers: 4 },
+    { ...slowModules, ...native, maxWorkers: 2 * cores },
   ],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
   ['integration', isIntegration, { ...slowModules, ...native }],
@@ -157,7 +165,6 @@ const slowest = [
   'e2e/busy-buckets',
   'e2e/disk-sweep',
   'e2e/shared',
-  'daemons/dashboard',
   'daemons/forgotten-pins',
   'e2e/copies',
   'e2e/content',

@@ -9,6 +9,9 @@ names=()
 default_stages=()
 # The stages after whose failure no other one runs.
 vital_stages=(setup)
+# Stages that only compute, and assert nothing about time. Each runs at low priority beside the
+# stages after it, and has ended before the stage that is named here begins.
+declare -A ends_before
 # Each stage of the last run has a line here: its name, its result and its seconds.
 times_file=.cache/stage-times/$(basename "$0").tsv
 declare -A descriptions commands
@@ -66,15 +69,21 @@ list_stages() {
   [ ${#default_stages[@]} -eq 0 ] || printf '\nWithout arguments: %s\n' "${default_stages[*]}"
 }
 
-# run_stage NAME: runs one stage with its output in a log, and prints its result and time.
-run_stage() {
-  local name=$1 log=$logs/$1.log start=$SECONDS code result
+# execute_stage NAME: runs one stage with its output in a log, and notes its exit code and seconds.
+execute_stage() {
+  local name=$1 start=$SECONDS
   # Not part of a condition: there, bash would ignore `set -e`.
   (
     set -e
     eval "${commands[$name]}"
-  ) >"$log" 2>&1 </dev/null
-  code=$?
+  ) >"$logs/$name.log" 2>&1 </dev/null
+  echo "$? $((SECONDS - start))" >"$logs/$name.ended"
+}
+
+# report_stage NAME: prints the result and the time of a stage that has ended.
+report_stage() {
+  local name=$1 log=$logs/$1.log code=1 seconds=0 result
+  read -r code seconds <"$logs/$name.ended"
   if [ -e "$logs/$name.skipped" ]; then
     result=skipped
     skipped+=("$name")
@@ -82,13 +91,13 @@ run_stage() {
   elif [ "$code" -eq 0 ]; then
     result=passed
     passed=$((passed + 1))
-    echo "ok      $name ($((SECONDS - start)) s)"
+    echo "ok      $name ($seconds s)"
     grep -aE "$summary_lines" "$log" | sed 's/^ */          /'
     file_times "$log"
   else
     result=failed
     failed=$((failed + 1))
-    echo "FAILED  $name ($((SECONDS - start)) s)"
+    echo "FAILED  $name ($seconds s)"
     tail -n 150 "$log"
     {
       echo "FAILED  $name; its whole output is in $log"
@@ -96,13 +105,39 @@ run_stage() {
     } >>"$logs/failures"
     [[ " ${vital_stages[*]} " != *" $name "* ]] || stopped_by=$name
   fi
-  printf '%s\t%s\t%s\n' "$name" "$result" $((SECONDS - start)) >>"$times_file"
+  printf '%s\t%s\t%s\n' "$name" "$result" "$seconds" >>"$times_file"
 }
 
-# run_stages [--list | STAGE...]: runs the named or the default stages, one at a time. The last line
+# run_stage NAME: runs a stage, or starts it if it is one that runs beside others.
+run_stage() {
+  if [ -z "${ends_before[$1]:-}" ]; then
+    execute_stage "$1"
+    report_stage "$1"
+    return
+  fi
+  (
+    renice -n 19 -p "$BASHPID" >/dev/null
+    execute_stage "$1"
+  ) &
+  running[$1]=$!
+}
+
+# await_stages [NEXT]: waits for the stages that must end before NEXT, or for all.
+await_stages() {
+  local name
+  for name in "${!running[@]}"; do
+    [ "${1:-${ends_before[$name]}}" = "${ends_before[$name]}" ] || continue
+    wait "${running[$name]}"
+    unset "running[$name]"
+    report_stage "$name"
+  done
+}
+
+# run_stages [--list | STAGE...]: runs the named or the default stages in order. The last line
 # of the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
 run_stages() {
   local name logs passed=0 failed=0 skipped=() stopped_by=''
+  local -A running=()
   if [ "${1:-}" = --list ]; then
     list_stages
     exit 0
@@ -122,8 +157,10 @@ run_stages() {
   export PATH="$PWD/node_modules/.bin:$PATH"
   for name in "$@"; do
     [ -z "$stopped_by" ] || break
+    await_stages "$name"
     [ "$name" = setup ] || run_stage "$name"
   done
+  await_stages
 
   if [ "$failed" -eq 0 ]; then rm -rf "$logs"; else cat "$logs/failures"; fi
   [ -z "$stopped_by" ] || echo "no stage ran after $stopped_by"

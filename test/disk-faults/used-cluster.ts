@@ -38,7 +38,7 @@ export const searchFor = async (cluster: Cluster, word: string): Promise<boolean
 export const historyRequest = 'GET /v1/history?metric=bytes_stored';
 
 export async function createUsedCluster(disk: BadDisk) {
-  const cluster = await createCluster({ names: [victim, peer], ...disk.options });
+  const cluster = await createCluster({ names: [victim, peer], isLean: false, ...disk.options });
   const copyOf = (kind: string, name: string): string => join(cluster.dir, `${kind}-${name}`);
   const pins: StoredPin[] = [];
   const rows: string[] = [];

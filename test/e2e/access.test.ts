@@ -55,7 +55,11 @@ async function create(scope: string, more = {}, name = 'master-1'): Promise<Json
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ names, configOf: () => ({ http: { tls: served } }) });
+  cluster = await createCluster({
+    names,
+    logLevel: 'debug',
+    configOf: () => ({ http: { tls: served } }),
+  });
   cluster.startAll();
   const isReady = async (name: string) => (await ask(name, '', '/readyz').catch(() => null))?.ok;
   await until(

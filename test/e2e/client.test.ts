@@ -23,7 +23,10 @@ async function connect(leader: string): Promise<bellwether.Client> {
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ names: ['master-1', 'master-2', 'worker-1', 'leecher-1'] });
+  cluster = await createCluster({
+    names: ['master-1', 'master-2', 'worker-1', 'leecher-1'],
+    isLean: false,
+  });
   cluster.startAll();
   await cluster.voters(3);
   client = await connect(await cluster.leader());

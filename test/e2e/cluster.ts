@@ -135,6 +135,11 @@ export interface ClusterOptions {
   readonly configOf?: (name: string) => Readonly<Record<string, unknown>>;
   /** The zone in a node's certificate. @default default */
   readonly zoneOf?: (name: string) => string;
+  /**
+   * Saves processor time: the agents log at `info`, and index nothing unless their configuration
+   * has the section `index`. @default true in the gate's projects, which set BELLWETHER_LEAN
+   */
+  readonly isLean?: boolean;
   /** @default debug */
   readonly logLevel?: string;
   /** Another program for a node; asked at each start. */
@@ -189,12 +194,12 @@ async function makeNode(
   options: ClusterOptions,
   { dir, name, place, first }: { dir: string; name: string; place: Place; first: Place },
 ): Promise<Process> {
-  const { timing = {}, log = {}, daemons = {}, configOf, logLevel = 'debug' } = options;
+  const { timing = {}, log = {}, daemons = {}, configOf } = options;
+  const { isLean = process.env.BELLWETHER_LEAN === '1' } = options;
+  const { logLevel = isLean ? 'info' : 'debug' } = options;
+  const shared = { timing, log, daemons, ...(isLean && { index: { enabled: false } }) };
   const config = join(dir, `${name}.yaml`);
-  writeFileSync(
-    config,
-    JSON.stringify(await withTestedEngine({ timing, log, daemons, ...configOf?.(name) })),
-  );
+  writeFileSync(config, JSON.stringify(await withTestedEngine({ ...shared, ...configOf?.(name) })));
   const { host, httpPort, meshPort, data } = place;
   const role = roleOf(name);
   const seed = `${options.seedHost ?? options.meshHost ?? first.host}:${first.meshPort}`;

@@ -9,7 +9,7 @@ import { blocksOf, storedBlocks } from './stored-blocks.ts';
 const clients = 64;
 const deadline = { deadlineMs: 120_000, everyMs: 100 };
 const names = ['master-1', 'master-2', 'worker-1'];
-const cluster = await createCluster({ names });
+const cluster = await createCluster({ names, isLean: false });
 afterAll(cluster.stop);
 
 /** A client's files by their paths. Only that client changes them. */

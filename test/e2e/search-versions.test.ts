@@ -17,7 +17,11 @@ interface Answer {
 
 test('a version costs what changed, and a deleted file leaves the stored results', async () => {
   const embedder = await startEmbedder();
-  const cluster = await createCluster({ names: ['master-1', 'worker-1'], env: embedder.env });
+  const cluster = await createCluster({
+    names: ['master-1', 'worker-1'],
+    env: embedder.env,
+    isLean: false,
+  });
   onTestFinished(cluster.stop);
   cluster.startAll();
   await cluster.leader();

@@ -30,6 +30,7 @@ test('no secret reaches the status, logs, events, the support bundle or a backup
   const withLogin = `http://me:${secret}@${host}`;
   const cluster = await createCluster({
     names,
+    isLean: false,
     env: { BELLWETHER_INDEX_EMBEDDER: '' },
     daemons: { ipfs: { mode: 'external', url: withLogin, auth: { type: 'bearer', file } } },
     configOf: (name) => ({

@@ -49,7 +49,7 @@ export function writeFolder(folder: string, files: Record<string, string | Uint8
 }
 
 export async function startAgents(options: ClusterOptions & { dir: string }): Promise<Agents> {
-  const cluster = await createCluster({ logLevel: 'info', ...options });
+  const cluster = await createCluster({ logLevel: 'info', isLean: false, ...options });
   cluster.startAll();
   await cluster.leader();
   const [first = ''] = options.names;
