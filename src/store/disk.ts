@@ -3,7 +3,7 @@
  * that loses unsynced writes at any point. Nothing is durable before `sync` (contents) or `syncDir`
  * (names), and the store never assumes otherwise.
  */
-import { type BigIntStats, constants, promises as fs, fstatSync, write } from 'node:fs';
+import { type BigIntStats, constants, promises as fs, fstatSync, statSync, write } from 'node:fs';
 import { platform } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -20,11 +20,8 @@ export interface DiskFile {
   truncate(bytes: number): Promise<void>;
   /** Whether `path` names this file, and not another one or none. */
   isAt(path: string): Promise<boolean>;
-  /**
-   * True if the file has not been removed, and false if only `isAt` can tell. It does not see a
-   * move. Only files on a local disk have it, where it can't block.
-   */
-  readonly isLinked?: () => boolean;
+  /** The same without the thread pool. Only files on a local disk have it, where it can't block. */
+  readonly isAtSync?: (path: string) => boolean;
   close(): Promise<void>;
 }
 
@@ -112,17 +109,17 @@ function writeAll(fd: number, bytes: Uint8Array, position: number): Promise<void
   });
 }
 
-/** A file that has ever had another name may keep that one when its own is removed. */
-function linkCheckOf(handle: fs.FileHandle): () => boolean {
-  let hasOneName = true;
-  return () => {
-    hasOneName &&= fstatSync(handle.fd).nlink === 1;
-    return hasOneName;
-  };
+const exact = { bigint: true } as const;
+
+const isSameFile = (own: BigIntStats, named: BigIntStats | undefined): boolean =>
+  own.dev === named?.dev && own.ino === named.ino;
+
+function syncCheckOf(handle: fs.FileHandle): (path: string) => boolean {
+  const own = fstatSync(handle.fd, exact);
+  return (path) => isSameFile(own, statSync(path, { ...exact, throwIfNoEntry: false }));
 }
 
 function fileOf(handle: fs.FileHandle): DiskFile {
-  const exact = { bigint: true } as const;
   /** Which file this is never changes while it is open. */
   let own: BigIntStats | null = null;
   return {
@@ -140,8 +137,7 @@ function fileOf(handle: fs.FileHandle): DiskFile {
       unless('ENOENT', false, async () => {
         own ??= await handle.stat(exact);
         // Even the lookup of a cached path can block, on a mount that hangs.
-        const named = await fs.stat(path, exact);
-        return own.dev === named.dev && own.ino === named.ino;
+        return isSameFile(own, await fs.stat(path, exact));
       }),
     close: () => handle.close(),
   };
@@ -157,7 +153,7 @@ function throughOf(handle: fs.FileHandle, bySystem: boolean, isLocal: boolean): 
     return {
       ...file,
       write: (bytes, position) => writeAll(handle.fd, bytes, position),
-      ...(isLocal && { isLinked: linkCheckOf(handle) }),
+      ...(isLocal && { isAtSync: syncCheckOf(handle) }),
     };
   return {
     ...file,

@@ -233,24 +233,26 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
     return group;
   };
 
+  const activePath = (): string => join(dir, segmentName(active.number));
+
   const lost = async (): Promise<string | null> => {
-    const [checked, path] = [file, join(dir, segmentName(active.number))];
+    const checked = file;
+    const path = activePath();
     // A segment that filled up meanwhile may have been compacted; the next check uses the new one.
     return (await checked.isAt(path)) || checked !== file ? null : path;
   };
 
   /**
-   * Runs `work` and checks that the active segment still exists, since writes to an unlinked file
-   * succeed. On a local disk the file's link count tells that without a call to the thread pool,
-   * and the replica's check of every second finds a moved folder. Elsewhere the path is looked up
-   * beside the work, which adds no latency. A removal during that work counts as one after it.
+   * Runs `work` and checks that the active segment is still at its path, since writes to a removed
+   * or moved file succeed. On a local disk that takes a few microseconds. Elsewhere the path is
+   * looked up beside the work, which adds no latency. A move meanwhile counts as a later one.
    */
   const whileThere = async (work: Promise<void>) => {
-    const beside = file.isLinked === undefined ? lost() : null;
+    const beside = file.isAtSync === undefined ? lost() : null;
     // Whichever fails, nothing else may start before both have finished.
     if (beside !== null) await Promise.allSettled([work, beside]);
     await work;
-    if (beside === null && file.isLinked?.()) return;
+    if (beside === null && file.isAtSync?.(activePath())) return;
     const path = await (beside ?? lost());
     if (path === null) return;
     throw new AgentError('damaged', `${path} was removed or replaced while the agent runs`);

@@ -207,7 +207,7 @@ test('a segment that was full and compacted away during the look is not a loss',
 /** A disk that notes what is asked of its files, as it begins and as it ends. */
 function noting(seen: string[], isLocal: boolean): Disk {
   const disk = createDisk();
-  const noted = (path: string, { isLinked, ...file }: DiskFile): DiskFile => {
+  const noted = (path: string, { isAtSync, ...file }: DiskFile): DiskFile => {
     const note = async <T>(what: string, work: Promise<T>): Promise<T> => {
       seen.push(`${what} ${basename(path)}`);
       const answer = await work;
@@ -216,7 +216,7 @@ function noting(seen: string[], isLocal: boolean): Disk {
     };
     return {
       ...file,
-      ...(isLocal && isLinked && { isLinked }),
+      ...(isLocal && isAtSync && { isAtSync }),
       write: (bytes, position) => note('write', file.write(bytes, position)),
       isAt: (at) => note('look at', file.isAt(at)),
     };
@@ -256,6 +256,17 @@ test('a write to a removed segment is refused, even if the file has another name
     await store.persist([job({ append: all.slice(0, 1) })]);
     await rm(join(dir, 'log'), { recursive: true });
     await expect(store.persist([job({ append: all.slice(1) })])).rejects.toThrow('removed');
+    await store.close();
+  }));
+
+test('the first write after the folder was swapped for a copy is refused', () =>
+  withFolder(async (dir) => {
+    const store = await openAt(dir);
+    const all = entries(1, 2);
+    await store.persist([job({ append: all.slice(0, 1) })]);
+    await rename(join(dir, 'log'), join(dir, 'old'));
+    await cp(join(dir, 'old'), join(dir, 'log'), { recursive: true });
+    await expect(store.persist([job({ append: all.slice(1) })])).rejects.toThrow('replaced');
     await store.close();
   }));
 
