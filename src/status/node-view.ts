@@ -212,7 +212,9 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
 
   function leader(): LeaderAnswer {
     const { leader, since, reason } = leadership.view();
-    const acting = replica.mayAct() !== null;
+    const hasLease = replica.mayAct() !== null;
+    // Voters whose disks hang still renew the lease, but nothing that the leader decides is stored.
+    const acting = hasLease && mode().degradedReason !== 'no-quorum';
     const row = leaderRow(directory, leader, {
       statusUrl: deps.statusUrl(),
       // Loops call this function often, and the addresses are rarely needed.
@@ -220,8 +222,8 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
         return node.mesh.addresses();
       },
     });
-    const leads = leader === node.self;
-    const why = leads ? 'this node leads but may not act yet' : 'another node leads';
+    const hindrance = hasLease ? 'too few voters can store a change' : 'may not act yet';
+    const why = leader === node.self ? `this node leads but ${hindrance}` : 'another node leads';
     return {
       acting,
       leader: row,

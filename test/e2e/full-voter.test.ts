@@ -37,6 +37,14 @@ test('a witness with a full disk stops counting, and counts again with room', as
   const stop = ['safe-to-stop', '--url', cluster.node('master-2').url];
   expect(await runCommand(cluster.program, stop)).toMatchObject({ exit: 9 });
 
+  // The leader keeps its lease, since full voters answer its heartbeats.
+  const second = cluster.node('master-2');
+  const secondDisk = pathInside(second.pid() ?? 0, second.data);
+  fill(secondDisk, 0);
+  await expect.poll(status, deadline).toMatchObject({ degradedReason: 'no-quorum' });
+  expect((await fetch(`${cluster.node('master-1').url}/leader`)).status).toBe(503);
+
+  makeRoom(secondDisk);
   makeRoom(disk);
   await cluster.voters(3, 120_000);
 });
