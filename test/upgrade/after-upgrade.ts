@@ -36,7 +36,7 @@ export async function expectTurnedAway(
   await enrol(newcomer);
   cluster.start(newcomer);
   await expect.poll(cluster.node(newcomer).running, patience).toBe(false);
-  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.7 or later');
+  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.8 or later');
 
   programs.set('worker-2', program);
   cluster.start('worker-2');

@@ -194,7 +194,8 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
     await addFileOn(name);
     // The last node to be upgraded sends content to the newer ones.
     if (name !== 'worker-2') await addFileOn('worker-2');
-    if (name !== 'worker-2') await expectNewFeaturesRefused(cluster, name);
+    if (name !== 'worker-2' && !supports(release, 'locks'))
+      await expectNewFeaturesRefused(cluster, name);
     for (const node of new Set([name, 'worker-2'])) await load.succeed(node);
   }
   await writer.stop();

@@ -8,7 +8,7 @@ test.for(['0.1.0', '0.2.0'] as const)(
   async (release) => void (await upgradeFrom(release)),
 );
 
-test.for(['0.3.0', '0.4.0', '0.5.0'] as const)(
+test.for(['0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const)(
   'a rolling upgrade from %s loses nothing, and the log records the new release',
   async (release) => {
     const upgraded = await upgradeFrom(release);

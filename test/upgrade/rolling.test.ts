@@ -3,8 +3,8 @@ import { test } from 'vitest';
 import { expectFeaturesAfterPowerCut, expectTurnedAway } from './after-upgrade.ts';
 import { upgradeFrom } from './rolling-upgrade.ts';
 
-test('a rolling upgrade from 0.6.0 loses nothing, and the cluster then turns it away', async () => {
-  const upgraded = await upgradeFrom('0.6.0');
+test('a rolling upgrade from 0.7.0 loses nothing, and the cluster then turns it away', async () => {
+  const upgraded = await upgradeFrom('0.7.0');
   await expectFeaturesAfterPowerCut(upgraded);
-  await expectTurnedAway(upgraded, '0.6.0');
+  await expectTurnedAway(upgraded, '0.7.0');
 });
