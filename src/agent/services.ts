@@ -17,6 +17,7 @@ import { startHealth } from '../health/start-health.ts';
 import { type Locks, startLocks } from '../locks/locks.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
 import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
+import { announcedOf } from '../monitoring/notify/receivers.ts';
 import {
   createAccessServices,
   type RunningAccessServices,
@@ -244,6 +245,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
     gateway: () => context.state.gateway,
     chain: () => services.filecoin.current()?.report() ?? null,
     setup: setupOf(config),
+    receivers: config.alerts.receivers.map(announcedOf),
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
     leaseMs: config.timing.leaseMs,

@@ -88,6 +88,7 @@ export interface HealthWatchDeps {
     | 'gateway'
     | 'voterLinks'
     | 'setup'
+    | 'receivers'
     | 'chain'
   >;
   readonly daemons: () => readonly DaemonHealth[];

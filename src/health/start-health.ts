@@ -28,6 +28,7 @@ export interface StartHealthDeps
   readonly gateway: () => HealthGossip['gateway'] | null;
   readonly chain: () => HealthGossip['chain'] | null;
   readonly setup: HealthGossip['setup'];
+  readonly receivers: NonNullable<HealthGossip['receivers']>;
 }
 
 const fileCharactersMax = 256;
@@ -140,6 +141,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
       setup: deps.setup,
+      ...(deps.receivers.length > 0 && { receivers: deps.receivers }),
       ...chainField(deps.chain()),
       ...gatewayField(deps.gateway()),
       ...voterLinksField(node, deps.leaseMs),

@@ -1,5 +1,5 @@
 /**
- * Runs the alert rules. The acting leader commits an alert before it sends it, and commits each
+ * Runs the alert rules. The acting leader commits an alert before it has it sent, and commits each
  * delivery afterwards, so the next leader sends only what is still due. A leader that dies between
  * a delivery and its commit causes a repeat, never a loss. `no-leader` can't go through the log, so
  * each node keeps and sends its own. Alertmanager resolves what is not repeated, so without a
@@ -9,15 +9,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex, Ms, Term } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import type { AlertsConfig, ReceiverConfig } from '../node/config/monitoring-schema.ts';
+import type { AlertsConfig } from '../node/config/monitoring-schema.ts';
 import { timeText } from '../system/time-text.ts';
 import { severities } from '../wire/alert-rules.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { StoredAlert, StoredDelivery } from '../wire/monitoring-rows.ts';
 import type { Alert, AlertReport } from './api.ts';
-import type { Notification } from './notify/message.ts';
 import { createNotifier } from './notify/notifier.ts';
-import type { Refusal } from './notify/refusal.ts';
+import { type MemberReceivers, receiversMax } from './notify/receivers.ts';
+import type { SendThrough } from './notify/relay.ts';
 import {
   advance,
   alertIdOf,
@@ -33,24 +33,20 @@ import { conditionsOf, type Facts } from './rules/conditions.ts';
 import type { SharedRows } from './shared-rows.ts';
 
 const commitTimeoutMs: Ms = 5000;
-const deliveriesMax = 32;
 const deliveryKeptMs: Ms = 7 * 86_400_000;
 const stateOrder: readonly Alert['state'][] = ['firing', 'pending', 'resolved'];
 
 export interface AlertingDeps {
   readonly config: AlertsConfig;
   readonly self: string;
-  readonly cluster: string;
   readonly clock: Clock;
   readonly rows: Pick<SharedRows, 'now' | 'index' | 'put'>;
   readonly appliedIndex: () => LogIndex;
   /** The term in which this node acts as leader now, or null. */
   readonly actingTerm: () => Term | null;
-  readonly send: (
-    to: ReceiverConfig,
-    what: Notification,
-    signal: AbortSignal,
-  ) => Promise<Refusal[]>;
+  /** The other running masters and workers. */
+  readonly others: () => readonly MemberReceivers[];
+  readonly send: SendThrough;
   readonly event: EmitEvent;
   /** Asks for another round soon. */
   readonly trigger: () => void;
@@ -72,7 +68,7 @@ const isLocal = ({ rule }: Pick<StoredAlert, 'rule'>): boolean => rule === 'no-l
 function newest(deliveries: readonly StoredDelivery[], wallMs: Ms): StoredDelivery[] {
   const recent = deliveries.filter(({ atMs }) => wallMs - atMs < deliveryKeptMs);
   const byId = new Map(recent.sort((a, b) => a.atMs - b.atMs).map((one) => [one.id, one]));
-  return [...byId.values()].slice(-deliveriesMax);
+  return [...byId.values()].slice(-receiversMax);
 }
 
 export function createAlerting(deps: AlertingDeps): Alerting {
@@ -116,10 +112,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
     self: deps.self,
     clock,
     isSilenced: silenced,
-    send: (receiver, batch, signal) => {
-      const alerts = batch.map((alert) => shown(alert));
-      return deps.send(receiver, { alerts, cluster: deps.cluster, sender: deps.self }, signal);
-    },
+    send: deps.send,
+    shown,
     onOutcome: ({ receiver, type, ok, detail }, isNews) => {
       if (isNews && !ok) event('alert-delivery-failed', { receiver, receiverType: type, detail });
       hasOutcome ||= isNews;
@@ -213,8 +207,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       if (isLeader) commit(shared, now);
       const lasts = (one: StoredAlert) =>
         one.resolvedMs === null && conditions.has(alertKeyOf(one));
-      if (isLeader) notifier.offer([...shared, ...local]);
-      else notifier.offer(local, hasLeader ? [] : shared.filter(lasts));
+      if (isLeader) notifier.offer({ local, shared, others: deps.others() });
+      else notifier.offer({ local, onlyRepeated: hasLeader ? [] : shared.filter(lasts) });
       announce();
     },
     report: () => {

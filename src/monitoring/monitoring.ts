@@ -27,6 +27,8 @@ import { createBackupRecords } from './backup-record.ts';
 import { daemonFigures, known, memberFigures } from './figures.ts';
 import { createHistory } from './history/history.ts';
 import { type Sample, sampleMs } from './history/metrics.ts';
+import type { MemberReceivers } from './notify/receivers.ts';
+import { type RelayDeps, startRelay } from './notify/relay.ts';
 import type { Facts } from './rules/conditions.ts';
 import { createSettings } from './settings.ts';
 import { createSharedRows } from './shared-rows.ts';
@@ -38,7 +40,7 @@ const othersMax = 100;
 const ipnsReadEveryMs: Ms = 30_000;
 
 export interface MonitoringDeps {
-  readonly node: Pick<Node, 'self' | 'directory' | 'replica' | 'stores' | 'member'>;
+  readonly node: RelayDeps['node'] & Pick<Node, 'self' | 'replica' | 'stores' | 'member'>;
   readonly live: LiveConfig;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
@@ -91,6 +93,15 @@ function factsOf(deps: MonitoringDeps): Facts {
       return { name, state: isAssumed ? null : state, draining, record };
     }),
   };
+}
+
+function othersReceivers(deps: MonitoringDeps): MemberReceivers[] {
+  const { self, directory } = deps.node;
+  return directory.configuration().members.flatMap(({ name, peerId, role }) => {
+    const isAsked = peerId !== self && (role === 'master' || role === 'worker');
+    const receivers = isAsked ? recordOf(deps, peerId)?.receivers : undefined;
+    return receivers === undefined ? [] : [{ name, receivers }];
+  });
 }
 
 function sampleOf(deps: MonitoringDeps, own: HealthGossip, firing: number): Sample {
@@ -157,12 +168,18 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   const alerting = createAlerting({
     config: config.alerts,
     self: config.nodeId,
-    cluster,
     clock,
     rows,
     appliedIndex,
     actingTerm: () => replica.mayAct()?.term ?? null,
-    send: async (...what) => (await import('./notify/send.ts')).sendNotification(...what),
+    others: () => othersReceivers(deps),
+    send: startRelay({
+      node,
+      self: config.nodeId,
+      cluster,
+      receivers: config.alerts.receivers,
+      send: async (...what) => (await import('./notify/send.ts')).sendNotification(...what),
+    }),
     event,
     trigger: () => loop.trigger(),
     onFailure,

@@ -4,6 +4,7 @@
  * older versions omit get neutral defaults.
  */
 import { z } from 'zod';
+import { severities } from './alert-rules.ts';
 import { chainReportSchema } from './chain-report.ts';
 import { fingerprintSchema } from './fields.ts';
 import { networkKeysMax } from './network-key.ts';
@@ -58,6 +59,17 @@ export const detailCharactersMax = 256;
 export const namedVotersMax = 16;
 
 const namedVoters = z.array(z.string().min(1).max(128)).max(namedVotersMax).optional();
+
+export const receiverNameMax = 63;
+
+/** An alert receiver without its URL and its secrets. */
+const receiverSchema = z.object({
+  id: short,
+  name: z.string().max(receiverNameMax),
+  type: short,
+  severity: z.enum(severities),
+});
+export type AnnouncedReceiver = z.infer<typeof receiverSchema>;
 
 export const healthGossipSchema = z.looseObject({
   type: z.literal('health'),
@@ -126,6 +138,8 @@ export const healthGossipSchema = z.looseObject({
     .catch(undefined),
   /** Releases before 0.6 leave it out. */
   setup: setupSchema.optional().catch(undefined),
+  /** Those to which the leader may have it send. Left out if there is none. Since 0.8. */
+  receivers: z.array(receiverSchema).max(16).optional().catch(undefined),
   /** Left out without a running Filecoin node, and by releases before 0.6. */
   chain: chainReportSchema.optional().catch(undefined),
   /** Set in the last record of a node that stops on purpose. */

@@ -62,3 +62,21 @@ test('each alert is sent once, and every view works without a quorum', async () 
   expect(it.told('member-failed', 'worker-3')).toEqual(['firing', 'resolved']);
   expect(it.told('member-failed', leader)).toEqual(['firing', 'resolved']);
 });
+
+test('an alert reaches a receiver that only a worker has', async () => {
+  const it = await startWatchedCluster({
+    names: ['master-1', 'master-2', 'worker-1', 'worker-2'],
+    configOf: (name) => ({ workersMayLead: false, ...(name !== 'worker-1' && { alerts: {} }) }),
+  });
+  await it.set('alerts.rules.member-failed.forMs', '1s');
+  await eventually(() => it.get('worker-2', '/v1/settings/history'), { changes: [{}] });
+  await it.signal('worker-2', 'SIGKILL');
+  await recorded(it.node('master-1').url, 'worker-2', 'firing');
+  it.start('worker-2');
+  await recorded(it.node('master-1').url, 'worker-2', 'resolved');
+  expect(it.told('member-failed', 'worker-2')).toEqual(['firing', 'resolved']);
+  expect(await it.get('master-1', '/v1/alerts')).toMatchObject({
+    deliveries: [{ ok: true, node: 'worker-1' }],
+    receivers: [],
+  });
+});

@@ -34,7 +34,9 @@ function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): s
   return [
     ...(alerts.length === 0 ? ['no alerts\n'] : []),
     ...tables,
-    ...(receivers.length === 0 ? ['this node has no alerts.receivers, so it sends nothing\n'] : []),
+    ...(receivers.length === 0
+      ? ['this node has no alerts.receivers; alerts go to those of the other members\n']
+      : []),
   ].join('\n');
 }
 

@@ -1,9 +1,9 @@
 /**
  * Delivers due notifications. Each receiver has its own request and its own back-off, so a slow one
  * delays no other. There is no queue: what is due follows from the alerts and their `sent` marks.
+ * The members that have a receiver take turns after each failure, beginning with this node.
  */
 
-import { hash } from 'node:crypto';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -11,38 +11,46 @@ import { errorText, systemCode } from '../../base/error.ts';
 import { clipped } from '../../base/words.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
 import { withDeadline } from '../../system/deadline.ts';
-import type { Severity } from '../../wire/alert-rules.ts';
 import type { StoredAlert, StoredDelivery } from '../../wire/monitoring-rows.ts';
-import type { AlertReport } from '../api.ts';
+import type { Alert, AlertReport } from '../api.ts';
 import { alertIdOf, alertStateOf, isUnsent } from '../rules/alert-state.ts';
 import { repeatMs } from './message.ts';
+import {
+  announcedOf,
+  deliveryMsMax,
+  type MemberReceivers,
+  type Route,
+  routesOf,
+} from './receivers.ts';
 import { type Refusal, refusalText } from './refusal.ts';
+import type { SendThrough } from './relay.ts';
 
-/** A mail takes several exchanges, and servers delay some on purpose. */
-const mailMsMax: Ms = 120_000;
-const postMsMax: Ms = 10_000;
 const retries: Backoff = { firstMs: 1000, maxMs: 60_000 };
 
 export interface NotifierDeps {
   readonly receivers: readonly ReceiverConfig[];
   readonly self: string;
   readonly clock: Clock;
-  readonly send: (
-    to: ReceiverConfig,
-    alerts: StoredAlert[],
-    signal: AbortSignal,
-  ) => Promise<Refusal[]>;
+  readonly send: SendThrough;
+  readonly shown: (alert: StoredAlert) => Alert;
   readonly isSilenced: (alert: StoredAlert) => boolean;
   /** `isNews` is false if it only repeats the last outcome, or only repeats alerts. */
   readonly onOutcome: (delivery: StoredDelivery, isNews: boolean) => void;
 }
 
+export interface Offer {
+  /** For this node's receivers. */
+  readonly local: readonly StoredAlert[];
+  /** For those of the `others` too. */
+  readonly shared?: readonly StoredAlert[];
+  readonly others?: readonly MemberReceivers[];
+  /** Only for an Alertmanager that has got them before. */
+  readonly onlyRepeated?: readonly StoredAlert[];
+}
+
 export interface Notifier {
-  /**
-   * Starts the deliveries that these alerts need. Those in `onlyRepeated` go only to Alertmanager
-   * if it has got them before. Pass all through `marked` first.
-   */
-  offer(alerts: readonly StoredAlert[], onlyRepeated?: readonly StoredAlert[]): void;
+  /** Starts the deliveries that these alerts need. Pass all through `marked` first. */
+  offer(offer: Offer): void;
   /** The alerts with the marks of this node's deliveries, which may not be committed yet. */
   marked(alerts: readonly StoredAlert[]): StoredAlert[];
   /** Forgets the delivery state of every alert but these. */
@@ -55,11 +63,7 @@ export interface Notifier {
 }
 
 interface Receiver {
-  readonly config: ReceiverConfig;
-  /** The same on every node that has this receiver. */
-  readonly id: string;
-  readonly name: string;
-  readonly severity: Severity;
+  route: Route;
   isBusy: boolean;
   failures: number;
   retryAtMs: Ms;
@@ -76,29 +80,51 @@ interface Attempt {
   readonly problem: string | null;
 }
 
-function receiverOf(config: ReceiverConfig): Receiver {
-  const { type, to = [], name, severity = 'info' } = config;
-  // The id is public, so the password is left out of it.
-  const { host, pathname, search } = new URL(config.url);
-  const id = hash('sha256', JSON.stringify([type, host, pathname, search, to])).slice(0, 12);
-  const idle = { isBusy: false, failures: 0, retryAtMs: 0, repeatAtMs: 0, last: null };
-  return { config, id, name: name ?? host, severity, ...idle, deferred: null };
-}
+const idle = {
+  isBusy: false,
+  failures: 0,
+  retryAtMs: 0,
+  repeatAtMs: 0,
+  last: null,
+  deferred: null,
+};
 
 export function createNotifier(deps: NotifierDeps): Notifier {
   const { clock } = deps;
-  const receivers = [...new Map(deps.receivers.map(receiverOf).map((r) => [r.id, r])).values()];
+  const own = { name: deps.self, receivers: deps.receivers.map(announcedOf) };
+  const receivers = new Map<string, Receiver>();
   const marks = new Map<string, StoredAlert['sent']>();
   const stopping = new AbortController();
 
-  async function attempt(receiver: Receiver, alerts: StoredAlert[]): Promise<Attempt> {
-    const { config, name, deferred } = receiver;
+  /** The receivers that this node and these members have. Idle others are forgotten. */
+  function receiversOf(others: readonly MemberReceivers[]): Receiver[] {
+    const current = routesOf([own, ...others]).map((route) => {
+      const receiver = receivers.get(route.id) ?? { ...idle, route };
+      receivers.set(route.id, receiver);
+      return Object.assign(receiver, { route });
+    });
+    for (const [id, one] of receivers)
+      if (!one.isBusy && !current.includes(one)) receivers.delete(id);
+    return current;
+  }
+
+  async function attempt(
+    receiver: Receiver,
+    sender: string,
+    alerts: StoredAlert[],
+  ): Promise<Attempt> {
+    const { route, deferred } = receiver;
     const batch = alerts.map((alert) => `${alertIdOf(alert)} ${alertStateOf(alert)}`).join();
-    const to = deferred?.batch === batch ? { ...config, to: deferred.to } : config;
-    const msMax = config.type === 'email' ? mailMsMax : postMsMax;
+    const only = deferred?.batch === batch ? deferred.to : null;
+    const what = { id: route.id, only, alerts: alerts.map((alert) => deps.shown(alert)) };
     try {
-      const work = (signal: AbortSignal): Promise<Refusal[]> => deps.send(to, alerts, signal);
-      const refusals = await withDeadline(msMax, name, work, stopping.signal);
+      const work = (signal: AbortSignal): Promise<Refusal[]> => deps.send(sender, what, signal);
+      const refusals = await withDeadline(
+        deliveryMsMax(route.type),
+        route.name,
+        work,
+        stopping.signal,
+      );
       const later = refusals.filter(({ isTemporary }) => isTemporary).map((one) => one.recipient);
       receiver.deferred = later.length > 0 ? { batch, to: later } : null;
       const problem = refusals.length > 0 ? `${refusalText(refusals)}; the others got it` : null;
@@ -109,9 +135,11 @@ export function createNotifier(deps: NotifierDeps): Notifier {
   }
 
   async function deliver(receiver: Receiver, alerts: StoredAlert[], hasNews: boolean) {
-    const { config, id, name, last } = receiver;
+    const { route, failures, last } = receiver;
+    const { id, name, type, senders } = route;
+    const sender = senders[failures % senders.length] ?? deps.self;
     receiver.isBusy = true;
-    const { isDone, problem } = await attempt(receiver, alerts);
+    const { isDone, problem } = await attempt(receiver, sender, alerts);
     const { monoMs } = clock.now();
     receiver.isBusy = false;
     receiver.failures = isDone ? 0 : receiver.failures + 1;
@@ -122,22 +150,23 @@ export function createNotifier(deps: NotifierDeps): Notifier {
     const sent = `${alerts.length} ${alerts.length === 1 ? 'alert' : 'alerts'} delivered`;
     const ok = problem === null;
     const detail = clipped(problem ?? sent, 200).toWellFormed();
-    const outcome = { ok, detail, atMs: clock.wallMs(), node: deps.self };
-    receiver.last = { id, receiver: name, type: config.type, ...outcome };
+    const outcome = { ok, detail, atMs: clock.wallMs(), node: sender };
+    receiver.last = { id, receiver: name, type, ...outcome };
     const isNews = (isDone && hasNews) || ok !== last?.ok;
     if (!stopping.signal.aborted) deps.onOutcome(receiver.last, isNews);
   }
 
   return {
-    offer: (alerts, onlyRepeated = []) => {
+    offer: ({ local, shared = [], others = [], onlyRepeated = [] }) => {
       const { monoMs } = clock.now();
-      for (const receiver of receivers) {
+      for (const receiver of receiversOf(others)) {
         if (receiver.isBusy || monoMs < receiver.retryAtMs || stopping.signal.aborted) continue;
-        const isDue = (alert: StoredAlert) => isUnsent(alert, receiver, deps.isSilenced(alert));
+        const { route } = receiver;
+        const alerts = route.senders.includes(deps.self) ? [...shared, ...local] : shared;
+        const isDue = (alert: StoredAlert) => isUnsent(alert, route, deps.isSilenced(alert));
         const hasNews = alerts.some(isDue);
-        const repeats =
-          receiver.config.type === 'alertmanager' && (hasNews || monoMs >= receiver.repeatAtMs);
-        const isRepeated = (alert: StoredAlert) => repeats && alert.sent[receiver.id] === 'firing';
+        const repeats = route.type === 'alertmanager' && (hasNews || monoMs >= receiver.repeatAtMs);
+        const isRepeated = (alert: StoredAlert) => repeats && alert.sent[route.id] === 'firing';
         const batch = [
           ...alerts.filter((alert) => isDue(alert) || isRepeated(alert)),
           ...onlyRepeated.filter(isRepeated),
@@ -156,8 +185,8 @@ export function createNotifier(deps: NotifierDeps): Notifier {
       const ids = new Set(alerts.map(alertIdOf));
       for (const id of marks.keys()) if (!ids.has(id)) marks.delete(id);
     },
-    deliveries: () => receivers.flatMap(({ last }) => last ?? []),
-    receivers: receivers.map(({ name, config }) => ({ receiver: name, type: config.type })),
+    deliveries: () => [...receivers.values()].flatMap(({ last }) => last ?? []),
+    receivers: routesOf([own]).map(({ name, type }) => ({ receiver: name, type })),
     stop: () => stopping.abort(),
   };
 }

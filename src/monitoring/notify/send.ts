@@ -11,6 +11,7 @@ import { timeText } from '../../system/time-text.ts';
 import { version } from '../../system/version.ts';
 import type { Alert, Trials } from '../api.ts';
 import { alertmanagerBodyOf, type Notification, slackMessageOf } from './message.ts';
+import { receiverNameOf as nameOf } from './receivers.ts';
 import type { Refusal } from './refusal.ts';
 import { refusalText } from './refusal.ts';
 import { type NotifyTarget, receiverTargetOf } from './target.ts';
@@ -71,8 +72,6 @@ export async function sendNotification(
 
 /** A user waits for the answer. */
 const trialMsMax: Ms = 10_000;
-
-const nameOf = ({ name, url }: ReceiverConfig): string => name ?? new URL(url).host;
 
 /** Sends a notification that stands for no alert, to show whether a receiver works. */
 export async function tryReceivers(

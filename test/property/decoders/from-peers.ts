@@ -19,6 +19,7 @@ import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfe
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import { rowsInPackText } from '../../../src/search/packs/format.ts';
 import { leftoversSchema } from '../../../src/wire/adoption-rows.ts';
+import { alertRelayAnswerSchema, alertRelaySchema } from '../../../src/wire/alert-message.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../../../src/wire/answers/daemons.ts';
 import {
   possessionSchema,
@@ -92,6 +93,8 @@ const schemas = Object.entries<unknown>({
   removalSchema,
   removalAnswerSchema,
   upkeepRequestSchema,
+  alertRelaySchema,
+  alertRelayAnswerSchema,
   leftoversSchema,
   daemonRequestSchema,
   memberQuestionSchema,

@@ -2,8 +2,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { createAlerting } from '../../../src/monitoring/alerts.ts';
+import { announcedOf } from '../../../src/monitoring/notify/receivers.ts';
+import {
+  type RelayDeps,
+  type SendThrough,
+  startRelay,
+} from '../../../src/monitoring/notify/relay.ts';
 import type { Facts } from '../../../src/monitoring/rules/conditions.ts';
 import type { ReceiverConfig } from '../../../src/node/config/monitoring-schema.ts';
+import type { RequestHandler } from '../../../src/node/trust/api.ts';
 import { defaultRules } from '../../../src/wire/alert-rules.ts';
 import { encode } from '../../../src/wire/cbor.ts';
 import type { MonitoringRows } from '../../../src/wire/monitoring-rows.ts';
@@ -14,7 +21,12 @@ const hook = (name: string, more: Partial<ReceiverConfig> = {}): ReceiverConfig 
 };
 const failed = factsWith({ state: 'failed' });
 
-function createWorld(receivers = [hook('ops')]) {
+type Name = 'a' | 'c';
+
+/** `a` has the `receivers`, and `c` has those `ofOther`. */
+function createWorld(receivers = [hook('ops')], ofOther = receivers) {
+  const receiversOf = (name: string): ReceiverConfig[] => (name === 'a' ? receivers : ofOther);
+  const served = new Map<string, RequestHandler>();
   const world = {
     nowMs: 0,
     wallStepMs: 0,
@@ -28,6 +40,7 @@ function createWorld(receivers = [hook('ops')]) {
       alerts: { alerts: [], deliveries: [] },
       backup: { last: null, schedule: null, targets: [] },
     } as MonitoringRows,
+    down: new Set<string>(),
     behaviour: new Map<string, 'refuses' | 'hangs'>(),
     refusals: new Map<string, number>(),
     mailed: [] as string[],
@@ -35,11 +48,41 @@ function createWorld(receivers = [hook('ops')]) {
     got: [] as string[],
     events: [] as string[],
   };
-  const nodeOf = (self: string) =>
-    createAlerting({
-      config: { receivers, rules: defaultRules },
+  function relayOf(self: Name): SendThrough {
+    const node = {
+      peers: {
+        serve: (_name: string, _need: string, answer: RequestHandler) => served.set(self, answer),
+      },
+      leadership: { view: () => world },
+      directory: { byName: (peerId: string) => ({ peerId }) },
+      mesh: {
+        request: async (peer: string, _name: string, body: Uint8Array) =>
+          served.get(peer)?.(self, body),
+      },
+    } as unknown as RelayDeps['node'];
+    return startRelay({
+      node,
       self,
       cluster: 'test',
+      receivers: receiversOf(self),
+      send: async ({ name = '', to = [], secretFile }, { alerts }) => {
+        if (secretFile === 'missing') throw new Error("missing can't be read");
+        world.attempts.push(world.nowMs);
+        if (world.behaviour.get(name) === 'refuses') throw new Error('HTTP status 500');
+        if (world.behaviour.get(name) === 'hangs') await new Promise(() => undefined);
+        for (const { rule, state } of alerts) world.got.push(`${self}>${name} ${rule} ${state}`);
+        world.mailed.push(...to.filter((one) => !world.refusals.has(one)));
+        return to.flatMap((recipient) => {
+          const code = world.refusals.get(recipient);
+          return code ? [{ recipient, reason: String(code), isTemporary: code < 500 }] : [];
+        });
+      },
+    });
+  }
+  const nodeOf = (self: Name) =>
+    createAlerting({
+      config: { receivers: receiversOf(self), rules: defaultRules },
+      self,
       clock: {
         now: () => ({ monoMs: world.nowMs, skippedMs: 0 }),
         wallMs: () => wallMs + world.nowMs + world.wallStepMs,
@@ -56,17 +99,11 @@ function createWorld(receivers = [hook('ops')]) {
       },
       appliedIndex: () => world.commits,
       actingTerm: () => (world.leader === self ? world.term : null),
-      send: async ({ name = '', to = [] }, { alerts }) => {
-        world.attempts.push(world.nowMs);
-        if (world.behaviour.get(name) === 'refuses') throw new Error('HTTP status 500');
-        if (world.behaviour.get(name) === 'hangs') await new Promise(() => undefined);
-        for (const { rule, state } of alerts) world.got.push(`${self}>${name} ${rule} ${state}`);
-        world.mailed.push(...to.filter((one) => !world.refusals.has(one)));
-        return to.flatMap((recipient) => {
-          const code = world.refusals.get(recipient);
-          return code ? [{ recipient, reason: String(code), isTemporary: code < 500 }] : [];
-        });
-      },
+      others: () =>
+        ['a', 'c']
+          .filter((name) => name !== self && !world.down.has(name))
+          .map((name) => ({ name, receivers: receiversOf(name).map(announcedOf) })),
+      send: relayOf(self),
       event: (type) => void (self === 'a' && world.events.push(type)),
       trigger: () => undefined,
       onFailure: (text) => expect.unreachable(text),
@@ -80,8 +117,8 @@ function createWorld(receivers = [hook('ops')]) {
       await nextTurn();
     }
   }
-  const states = (name: 'a' | 'c'): string[] => nodes[name].report().alerts.map((one) => one.state);
-  return Object.assign(world, { nodes, run, states });
+  const states = (name: Name): string[] => nodes[name].report().alerts.map((one) => one.state);
+  return Object.assign(world, { nodes, served, run, states });
 }
 
 test('a failed member fires after 30 s, and is sent once and resolved once', async () => {
@@ -147,7 +184,7 @@ test('an alert is not sent before it is committed, nor twice if its mark is not'
   world.behaviour.clear();
   world.canCommit = false;
   await world.run(40, failed);
-  expect(world.got).toEqual(['a>ops member-failed firing']);
+  expect(world.got).toEqual(['c>ops member-failed firing']);
 });
 
 test('a refused delivery backs off, shows on every node and is taken over', async () => {
@@ -210,7 +247,8 @@ test('Alertmanager gets a firing alert every minute, at no cost to the log', asy
 });
 
 test('a storm of alerts fits into a log entry', async () => {
-  const world = createWorld(Array.from({ length: 16 }, (_, i) => hook(`r${i}`)));
+  const hooks = Array.from({ length: 32 }, (_, i) => hook(`r${i}`));
+  const world = createWorld(hooks.slice(0, 16), hooks.slice(16));
   const storm = (tag: string): Facts => ({
     ...failed,
     members: Array.from({ length: 400 }, (_, i) => {
@@ -221,7 +259,7 @@ test('a storm of alerts fits into a log entry', async () => {
     await world.run(1, storm(tag));
     world.nowMs += 30_000;
     await world.run(2, storm(tag));
-    for (let i = 0; i < 16; i++) world.behaviour.set(`r${i}`, 'refuses');
+    for (let i = 0; i < 32; i++) world.behaviour.set(`r${i}`, 'refuses');
   }
   expect(world.rows.alerts.alerts).toHaveLength(600);
   expect(encode(world.rows.alerts).length).toBeLessThan(512 * 1024);
@@ -265,4 +303,61 @@ test('an alert that ends without a leader does not fire again when one is back',
   Object.assign(world, { leader: 'c', term: 2 });
   await world.run(5, factsWith());
   expect(world.events).toEqual(['alert-firing', 'alert-resolved']);
+});
+
+test("an alert reaches each member's receivers once, whoever leads", async () => {
+  const shared = (severity: 'info' | 'critical') => hook('both', { severity });
+  const world = createWorld([shared('critical')], [shared('info'), hook('ops')]);
+  await world.run(130, { ...factsWith(), failureTolerance: 0 });
+  Object.assign(world, { leader: 'c', term: 2 });
+  await world.run(5, factsWith());
+  expect(world.got.map((one) => one.replace(' no-failure-tolerance', ''))).toEqual([
+    'a>both firing',
+    'c>ops firing',
+    'c>both resolved',
+    'c>ops resolved',
+  ]);
+});
+
+test('a leader without receivers has a member send, as soon as that one runs', async () => {
+  const world = createWorld([], [hook('ops'), hook('am', { type: 'alertmanager' })]);
+  world.down.add('c');
+  await world.run(40, failed);
+  expect(world.got).toEqual([]);
+  world.down.clear();
+  await world.run(70, failed);
+  expect(world.got.map((one) => one.split(' ')[0])).toEqual(['c>ops', 'c>am', 'c>am']);
+  expect(world.nodes.a.report()).toMatchObject({
+    deliveries: [{ receiver: 'ops', ok: true, node: 'c' }, { receiver: 'am' }],
+    receivers: [],
+  });
+  expect(JSON.stringify(world.rows)).not.toContain('secret');
+});
+
+test('another member that has the receiver sends after a failure', async () => {
+  const world = createWorld([hook('ops', { secretFile: 'missing' })], [hook('ops')]);
+  await world.run(40, failed);
+  expect(world.got).toEqual(['c>ops member-failed firing']);
+});
+
+test("a member's failure is shown with its cause, and its mail is not repeated to others", async () => {
+  const mail = hook('mail', { type: 'email', to: ['busy', 'well'] });
+  const world = createWorld([], [mail, hook('ops', { secretFile: 'missing' })]);
+  world.refusals.set('busy', 451);
+  await world.run(40, failed);
+  expect(world.nodes.a.report().deliveries).toContainEqual(
+    expect.objectContaining({ ok: false, node: 'c', detail: "missing can't be read" }),
+  );
+  world.refusals.clear();
+  await world.run(60, failed);
+  expect(world.mailed).toEqual(['well', 'busy']);
+});
+
+test('a member sends only for its leader, and only to its own receivers', async () => {
+  const world = createWorld();
+  const ask = (from: string, { id }: { id: string }) =>
+    world.served.get('c')?.(from, encode({ id, only: null, alerts: [] }));
+  await expect(ask('b', announcedOf(hook('ops')))).rejects.toMatchObject({ code: 'forbidden' });
+  await expect(ask('a', announcedOf(hook('other')))).rejects.toMatchObject({ code: 'not-found' });
+  expect(world.attempts).toEqual([]);
 });
