@@ -121,9 +121,9 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     );
   }
 
-  /** The services that a managed peer gets changes from. Without kubo, their counts go stale. */
+  /** The services that a peer gets changes from. Without kubo, their counts go stale. */
   function sourcesFor(view: DaemonView, peers: readonly FederationPeer[]): FederationPeer[] {
-    const connected = view.mode === 'managed' ? connectedTo(view) : null;
+    const connected = connectedTo(view);
     return servicesFor(view, peers).filter(
       ({ peerId, node }) => connected?.has(peerId) && steadyMode(node, 'ipfs') !== null,
     );
@@ -183,7 +183,7 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
     coolDownMs: Ms,
   ): string | null {
     const { type, pid } = view;
-    const stall = stallOf(view, peers);
+    const stall = view.mode === 'managed' ? stallOf(view, peers) : null;
     if (stall === null) return null;
     const last = restarts.get(type);
     const isRestarted = last !== undefined && last.pid !== pid;

@@ -90,8 +90,9 @@ const daemonRemedies = new Map([
   ],
   [
     'daemon-pinset-behind',
-    'The agent restarts it, unless healing is off or the cluster is paused. If that does not ' +
-      'help, check its disk, its log and which peers it trusts.',
+    'The agent restarts a managed peer, unless healing is off or the cluster is paused. Restart ' +
+      'an external one yourself. If that does not help, check its disk, its log and which peers ' +
+      'it trusts.',
   ],
   ...workRemedies,
   ['daemon-problem-lasts', null],

@@ -123,11 +123,24 @@ test.for([
   ['restarts', { restarting: 'b' }],
   ['has no kubo to count with', { withoutKubo: 'b' }],
   ['is compared with an old count', { countedSecondsAgo: 80 }],
-  ['is external', { mode: 'external' }],
 ] as const)('a service with more pins means nothing if it %s', ([, change]) => {
   const round = open();
   expect([round(change, { b: 6 }), round(), round()]).toEqual([fine, fine, fine]);
 });
+
+test.for([
+  ['b', "it knows 5 of the leader's 6 pins"],
+  ['c', "it knows 5 of a connected service's 6 pins"],
+] as const)(
+  'an external peer that lacks a pin of %s is behind until it has it',
+  ([other, text]) => {
+    const round = open();
+    expect(round({ mode: 'external' }, { [other]: 6 })).toEqual(fine);
+    const behind = { problems: [text], restart: null };
+    expect([round(), round({ pid: 2 }), round()]).toEqual([behind, fine, behind]);
+    expect(round({}, { a: 6 })).toEqual(fine);
+  },
+);
 
 /** A watch whose peer has been restarted for one missing pin. */
 function openRestarted() {
