@@ -303,10 +303,11 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
           pin: { cid: catalogCid(cid) },
           row: { entries: [{ cid }], digests: { name: expect.any(String) }, isOwn },
         });
+        const rowOfRemoved = release === '0.6.0' ? null : { entries: [] };
         expect((await stores.catalog.query('clusterPins.get', { cids })).value).toMatchObject([
           ...ours.map(({ cid }) => rowOf(cid, true)),
           ...theirs.map(({ cid }) => rowOf(cid, false)),
-          ...removed.map(() => ({ pin: null, row: null, removedAtMs: expect.any(Number) })),
+          ...removed.map(() => ({ pin: null, row: rowOfRemoved, removedAtMs: expect.any(Number) })),
         ]);
       });
 

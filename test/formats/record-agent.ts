@@ -1,8 +1,8 @@
 /**
  * Records what a running agent stores: its data folder, a backup file, a backup target, and its
  * answers about them. The agent uses search, API tokens, settings, history, pinning requests, names
- * with their IPNS keys, rules, public pins, edits, shares and buckets. With the engine
- * `ipfs-cluster`, it also shares its pins with a service.
+ * with their IPNS keys, rules, public pins, edits, shares, buckets, a lock and a join token. With
+ * the engine `ipfs-cluster`, it also shares its pins with a service.
  */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -57,6 +57,9 @@ async function fill(cluster: LoneMaster, run: (...args: string[]) => Promise<str
   const admin = await change('POST', '/v1/api-tokens', { scope: 'admin', name: 'admin' });
   const revoked = await change('POST', '/v1/api-tokens', { scope: 'write', name: 'revoked' });
   await change('DELETE', `/v1/api-tokens/${revoked.id}`);
+  await change('POST', '/v1/tokens', { role: 'worker', uses: 3, rank: 100 });
+  const { fence } = await change('POST', '/v1/locks/shearing', { holdMs: '12h' });
+  await change('DELETE', `/v1/locks/shearing?fence=${fence}`);
 
   const folder = join(cluster.dir, 'flock');
   mkdirSync(folder);
@@ -137,6 +140,8 @@ async function exchangesOf(
     { path: '/v1/index/content_metadata?prefix=$bw/pinning/', token: String(made.admin.token) },
     { path: '/v1/api-tokens', token: String(made.admin.token) },
     { path: '/v1/pins', token: String(made.revoked.token), status: 401 },
+    { path: '/v1/tokens', token: own, inBackup: false },
+    { path: '/v1/locks', inBackup: false },
     { path: '/v1/audit?limit=12', token: own, inBackup: false },
     { path: '/v1/events?after=0&limit=5', inBackup: false },
     { path: `${history}&${range}`, inBackup: false },

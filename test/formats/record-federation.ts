@@ -13,6 +13,8 @@ import {
   serviceOf,
 } from './recorded-federation.ts';
 
+type SharedRow = { readonly key: string; readonly value: { readonly entries: unknown[] } };
+
 /** Also returns the requests that read it back through the agent. */
 export async function fillFederation(
   cluster: DaemonCluster,
@@ -27,13 +29,14 @@ export async function fillFederation(
     return { cid: (await run('add', path, '--quiet', '--no-index', ...flags)).trim(), text };
   }
 
-  /** A pin has its row once both sides have it, and loses it once both have removed it. */
+  /** A pin's row has entries once both sides have the pin, and until both have removed it. */
   async function waitForRows(cids: readonly string[], areWanted: boolean): Promise<void> {
     const seen = () =>
       send(cluster, { path: '/v1/index/content_metadata?prefix=$bw/cluster-pin/', token });
     async function isDone(): Promise<true | null> {
-      const { entries } = (await seen()).answer as { entries: { key: string }[] };
-      const hasRow = (cid: string) => entries.some(({ key }) => key.endsWith(catalogCid(cid)));
+      const { entries } = (await seen()).answer as { entries: SharedRow[] };
+      const hasRow = (cid: string) =>
+        entries.some(({ key, value }) => key.endsWith(catalogCid(cid)) && value.entries.length > 0);
       return cids.every((cid) => hasRow(cid) === areWanted) || null;
     }
     await until('the rows of shared pins', isDone, { deadlineMs: 90_000, everyMs: 250, seen });
