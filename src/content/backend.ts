@@ -3,10 +3,8 @@
  * which other sources of blocks there are. If another engine still has copies here, its store is
  * opened too, and the copies are moved.
  */
-import { execFile } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import type { BackendEvent, Damage, PinStatus } from './api.ts';
 import { blockKey, parseCid } from './formats/cid-text.ts';
 import { type OldStore, withMove } from './move-copies.ts';
@@ -139,6 +137,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
     ready: async (): Promise<void> => {
       await inKubo?.kubo.started();
       await inKubo?.storage.measure();
+      await inKubo?.storage.assertDurable();
     },
     stop: async (): Promise<void> => {
       kubo?.setLink({ state: 'down', why: 'content is stopping' });
@@ -154,8 +153,6 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
       if (old === null) return service;
       return withMove(service, {
         old,
-        // kubo does not sync its blocks unless it is configured to.
-        sync: async () => void (inKubo !== null && (await promisify(execFile)('sync'))),
         onMoved: (copies) => onBackend({ type: 'content-engine-changed', copies }),
         onFailure,
       });

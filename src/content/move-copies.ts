@@ -28,8 +28,6 @@ export interface OldStore {
 
 export interface MoveDeps {
   readonly old: OldStore;
-  /** Makes the new engine's writes survive a power loss. */
-  readonly sync: () => Promise<void>;
   readonly onMoved: (copies: number) => void;
   readonly onFailure: (error: unknown) => void;
 }
@@ -53,7 +51,6 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
       if (!isStopping && stateOf(cid) === 'pinned')
         await service.verify(cid).then(() => verified.push(cid), deps.onFailure);
     if (verified.length === 0) return;
-    await deps.sync();
     for (const cid of verified) await old.remove(cid);
     moved += verified.length;
     hasGarbage = true;

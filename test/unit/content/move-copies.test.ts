@@ -1,4 +1,4 @@
-/** After a change of engine, an old copy goes only once the new one is read back and synced. */
+/** After a change of engine, an old copy goes only once the new one is read back. */
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type OldStore, withMove } from '../../../src/content/move-copies.ts';
 import type { ContentService } from '../../../src/content/service-api.ts';
@@ -42,7 +42,6 @@ function moveOf(...cids: string[]) {
   };
   const moving = withMove(service as unknown as ContentService, {
     old: old as unknown as OldStore,
-    sync: () => step('sync'),
     onMoved: (copies) => steps.push(`moved ${copies}`),
     onFailure: (error) => steps.push(`${error}`),
   });
@@ -65,17 +64,17 @@ test('each copy is freed once it has arrived, and the store goes with the last',
   expect(await rounds()).toBe('remove empty, collect');
   expect([...states.keys()]).toEqual(['a', 'b', 'empty']);
   states.set('a', 'pinned');
-  expect(await rounds()).toBe('verify a, sync, remove a, collect');
+  expect(await rounds()).toBe('verify a, remove a, collect');
   states.set('b', 'pinned');
-  expect(await rounds()).toBe('verify b, sync, remove b, collect, delete store, moved 2');
+  expect(await rounds()).toBe('verify b, remove b, collect, delete store, moved 2');
 });
 
-test.each(['verify a', 'sync'])('a copy stays if "%s" fails', async (failing) => {
+test("a copy stays if it can't be read back", async () => {
   const { states, during, rounds } = moveOf('a', 'b');
   await rounds();
   states.set('a', 'pinned');
-  during.set(failing, fail);
-  expect(await rounds()).toContain(`${failing}, failed, verify a, sync, remove a`);
+  during.set('verify a', fail);
+  expect(await rounds()).toContain('verify a, failed, verify a, remove a');
 });
 
 test("nothing is freed while the old store is down, or its lists can't be trusted", async () => {
@@ -84,7 +83,7 @@ test("nothing is freed while the old store is down, or its lists can't be truste
   store.isReady = false;
   expect(await rounds()).toBe('');
   Object.assign(store, { isReady: true, hasUncheckedList: true });
-  expect(await rounds()).toBe('verify a, sync, remove a');
+  expect(await rounds()).toBe('verify a, remove a');
 });
 
 test('a removal frees both copies, and a round in between does not bring the pin back', async () => {
@@ -112,5 +111,5 @@ test('a stop keeps the old store with the copies that were not read back', async
   const { moving, states, during, rounds } = moveOf('a', 'b');
   states.set('a', 'pinned').set('b', 'pinned');
   during.set('verify a', () => void Promise.resolve().then(moving.stop));
-  expect(await rounds()).toBe('verify a, stop, sync, remove a, keep store');
+  expect(await rounds()).toBe('verify a, stop, remove a, keep store');
 });

@@ -3,7 +3,7 @@
  * and pin table, with the bytes in kubo, so everything above it is the same for all engines.
  *
  * Invariant: a pin becomes `pinned` in the table only after each of its blocks was read from kubo
- * and checked, and kubo has pinned it.
+ * and checked, kubo has pinned it, and its blocks are on the disk.
  */
 
 import { join } from 'node:path';
@@ -24,6 +24,7 @@ import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
 import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
 import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
+import { createKuboSync } from '../../stores/kubo/kubo-sync.ts';
 import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries, type KeyPages, keyPagesOf } from '../../stores/kubo/table-queries.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
@@ -53,6 +54,7 @@ export function openKuboStorage(
 ) {
   const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
   const space = createKuboSpace(kubo);
+  const disk = createKuboSync(kubo);
   let made: KuboBlocks | undefined;
   const inner = openStorage(
     {
@@ -202,6 +204,7 @@ export function openKuboStorage(
       return holds.during([keys], async () => {
         for (const key of keys)
           if ((await kubo.blockSize(cidOfKey(key))) === null) throw collectedError(`block ${key}`);
+        await disk.sync();
         await inner.table.keepAroundHoles(id, trace);
       });
     },
@@ -210,6 +213,7 @@ export function openKuboStorage(
       if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');
       const base = wantedCid(inner.table.baseOf(trace)?.cid ?? '');
       await sweeper.writing(() => keepStored(keeping, trace, base));
+      await disk.sync();
       const lostKey = (): BlockKey | undefined =>
         trace.nodes.find(({ key }) => !inner.store.has(key))?.key;
       const lostBefore = lostKey();
@@ -271,6 +275,7 @@ export function openKuboStorage(
     reclaim,
     onFailure,
     onVanished: damage.onVanished,
+    assertDurable: disk.assertPossible,
     measure: space.measure,
     isMeasured: space.isMeasured,
     sweep: sweeper.sweep,

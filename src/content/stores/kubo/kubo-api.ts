@@ -13,7 +13,7 @@ import { causeInText } from '../../../daemons/cause.ts';
 import { createDaemonClient, type DaemonClient } from '../../../daemons/daemon-client.ts';
 import { importWith } from '../../../daemons/kubo/import-car.ts';
 import { findKuboPin, writeErrorIn } from '../../../daemons/kubo/kubo-pins.ts';
-import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
+import { repoStat, rpc, showConfig } from '../../../daemons/kubo/kubo-rpc.ts';
 import { createSampler, timed } from '../../../daemons/timings.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
 import { sectionHead } from '../../formats/car-file.ts';
@@ -334,6 +334,8 @@ export function createKuboApi(
       );
       return files;
     },
+    /** null if kubo does not show it. */
+    config: () => patiently(showConfig),
     /** null if the block is missing or unreadable. */
     blockSize: (cid: CID) => briefly((client, signal) => sizeIn(client, `${cid}`, signal)),
     /** A block from kubo's peers. It waits until the signal aborts. */

@@ -26,6 +26,8 @@ const specSchema = z.object({
 const usualSharding = '/repo/flatfs/shard/v1/next-to-last/2';
 
 export interface RepoFiles {
+  /** The folder of the blocks. */
+  readonly folder: string;
   /** null if there is no such file. */
   read(key: BlockKey): Promise<Uint8Array | null>;
   /** Replaces the file in one step, as kubo itself writes it. */
@@ -53,6 +55,7 @@ export async function openRepoFiles(
     const fileOf = (key: BlockKey): string =>
       join(repo, blocks.path, key.slice(-3, -1), `${key.slice(1)}.data`);
     return {
+      folder: join(repo, blocks.path),
       read: (key) => readFile(fileOf(key)).catch(() => null),
       replace: (key, bytes) => writeDurably(fileOf(key), bytes),
     };
