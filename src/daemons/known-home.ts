@@ -41,12 +41,16 @@ export function ranInOtherFolder(runFolder: string): boolean {
   return Boolean(folder) && absolute(folder) !== homeDirOf({}, runFolder);
 }
 
-function knownIdentity({ options, runFolder }: Home): string | null {
+function knownIdentity({ options, runFolder }: Omit<Home, 'adapter'>): string | null {
   const [identity, folder] = knownLines(runFolder);
   return identity && folder !== undefined && absolute(folder) === absolute(options.folder)
     ? identity
     : null;
 }
+
+/** Whether the daemon has run in the folder that these options give it. */
+export const hasRun = (runFolder: string, options: DaemonOptions): boolean =>
+  knownIdentity({ options, runFolder }) !== null;
 
 /** Call it once the daemon is ready. */
 export async function rememberHome(home: Home): Promise<void> {

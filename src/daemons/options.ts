@@ -56,7 +56,10 @@ const daemonSchema = z.strictObject({
   storageMax: bytes.optional(),
   /** kubo: `local` confines it to this machine. @default as before; at first public */
   network: z.enum(['public', 'local']).optional(),
-  /** kubo: admits only peers with the cluster's network key. @default as before; at first false */
+  /**
+   * kubo: admits only peers with the cluster's network key.
+   * @default as before; true for a new kubo that stores copies, unless `network` is set
+   */
   privateNetwork: z.boolean().optional(),
   /** lotus: a chain snapshot (path or URL) for the first start. Renewals use a URL too. */
   snapshot: z.string().min(1).max(4096).optional(),

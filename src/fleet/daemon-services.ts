@@ -38,6 +38,7 @@ import type { EmitEvent } from '../wire/event.ts';
 import type { ArrivalsDeps } from './federation/arrivals.ts';
 import { createFederation, type FederationNode } from './federation/federation.ts';
 import { createFollowerCopies, type FollowerCopy } from './federation/follower-copies.ts';
+import { createFollowerFeed } from './federation/follower-feed.ts';
 import { createKuboPeering } from './federation/kubo-peering.ts';
 import { createLeaderMirror } from './federation/leader-mirror.ts';
 import { createLeftPlaceholders } from './federation/left-placeholders.ts';
@@ -188,6 +189,12 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     kuboIsStore,
     daemons: () => daemons,
   });
+  const feed = createFollowerFeed({
+    ...common,
+    daemons: () => daemons,
+    isInOtherNetwork: peering.isInOtherNetwork,
+    car: deps.car,
+  });
   const outsiders = createOutsiders({
     ...common,
     nowMs,
@@ -277,6 +284,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       guard.start();
       retries.start();
       peering.start();
+      feed.start();
       mirror.start();
       leaderMirror.start();
       placeholders.start();
@@ -300,6 +308,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
         guard.stop(),
         retries.stop(),
         peering.stop(),
+        feed.stop(),
         followers.stop(),
         handOver.stop(),
       ]);

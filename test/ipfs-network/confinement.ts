@@ -91,8 +91,9 @@ async function setUp(dir: string) {
 
 export async function privateKubo(dir: string): Promise<void> {
   const { data, ipfs, restart, add, strangerReads, log } = await setUp(dir);
-  await restart({ content, daemons: { ipfs: { privateNetwork: true, settings } } });
+  await restart({ content, daemons: { ipfs: { settings } } });
   const cid = await add();
+  assert.equal(await strangerReads(cid), false, 'it was read from a new kubo');
   // MFS keeps the file in kubo even when the copy has moved out, so no step races with a move.
   await ipfs('files', 'cp', `/ipfs/${cid}`, '/kept');
 
@@ -120,7 +121,7 @@ export async function localKubo(dir: string): Promise<void> {
   const [address, ID] = stranger.address.split('/p2p/');
   // Every kubo dials these peers by itself, as 0.43.0 dials those that it has saved.
   const peering = { ...settings, 'Peering.Peers': [{ ID, Addrs: [address] }] };
-  await restart({ content, daemons: { ipfs: { settings: peering } } });
+  await restart({ content, daemons: { ipfs: { network: 'public', settings: peering } } });
   const cid = await add();
   assert.equal(await strangerReads(cid), true, 'a public kubo serves it');
 
@@ -133,7 +134,10 @@ export async function localKubo(dir: string): Promise<void> {
   await eventually('status warns', async () => (await status())?.publishesContent);
   assert.match((await run('daemon', 'status', 'ipfs')).stdout, /\/ip4\/192\.0\.2\.7\//);
 
-  await restart({ content, daemons: { ipfs: { network: 'public', settings } } });
+  await restart({
+    content,
+    daemons: { ipfs: { network: 'public', privateNetwork: false, settings } },
+  });
   assert.equal(await strangerReads(cid), true, 'an opened kubo serves it');
   assert.deepEqual(JSON.parse(await ipfs('config', 'Swarm.AddrFilters')), [ownFilter]);
 }

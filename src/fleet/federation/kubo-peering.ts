@@ -1,7 +1,8 @@
 /**
  * Connects the members' kubos that store copies, and the private and local ones. Those have no
  * bootstrap peers, so they would meet neither at first nor after a restart. Each round asks a few
- * members for their kubo's addresses. A kubo that reaches none of them is reported as cut off.
+ * members for their kubo's addresses. A kubo that reaches none of them is reported as cut off,
+ * unless it is private and they are public, or the other way round.
  */
 import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
@@ -66,6 +67,13 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   const peerWatch = createPeerWatch({ ...deps, nowMs: () => performance.now() });
   const hearsAny = createSilenceWatch(() => performance.now());
 
+  /** Whether exactly one of this node's managed kubo and the member's kubo has the network key. */
+  function isInOtherNetwork(member: PeerId): boolean {
+    const setup = deps.health?.()?.of(member).record?.setup;
+    if (mode !== 'managed' || (setup?.modes.ipfs ?? 'off') === 'off') return false;
+    return setup?.isPrivate !== (privateNetwork === true);
+  }
+
   async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
     const daemon = deps.daemons().one('ipfs');
     const { state, checkError } = daemon.view();
@@ -112,9 +120,8 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     const ping = (id: string): Promise<boolean> =>
       isSilent(client, id, AbortSignal.timeout(askMsMax));
     const isApart = needsMembers && !(await hearsAny({ peers, bytesIn, isSilent: ping }));
-    deps
-      .daemons()
-      .remark('ipfs', { problems: peerWatch.ofKubo(view, isApart ? [...dialable] : []) });
+    const missing = isApart ? [...dialable].filter((member) => !isInOtherNetwork(member)) : [];
+    deps.daemons().remark('ipfs', { problems: peerWatch.ofKubo(view, missing) });
   }
 
   /** While the probes count as many peers, the last list is used for a while. */
@@ -176,6 +183,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
       rounds.start();
     },
     stop: rounds.stop,
+    isInOtherNetwork,
     peers: (): KuboPeers => ({ connected: lastPeers, idsOfMembers }),
     /** The peer id of the kubo in which a member stores its copies; null if it does not say. */
     kuboIdOf: async (member: PeerId): Promise<string | null> => {

@@ -30,7 +30,8 @@ function recordNotices({ data, content }: Config, { last, hasFile }: Inheritance
 
 export function startOf(given: Config, inheritance: Inheritance): AgentStart {
   const { last, section } = inheritance;
-  const kept = inheritedConfinement(given.data, given.daemons.ipfs ?? {}, last);
+  const store = { data: given.data, engine: given.content.engine };
+  const kept = inheritedConfinement(store, given.daemons.ipfs ?? {}, last);
   const ipfs = { ...given.daemons.ipfs, ...kept };
   const managesKubo = ipfs.mode === 'managed';
   const notices = recordNotices(given, inheritance);

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { madeByAgent } from '../../../../src/daemons/repo-init.ts';
 import { loadStart } from '../../../../src/node/config/config.ts';
 import {
   daemonsRecordFile,
@@ -64,8 +65,76 @@ test("paths become absolute, and a daemon's own settings stay as they are, for t
   expect(statSync(daemonsRecordFile(data)).mode & 0o777).toBe(0o600);
 });
 
+/** A repo as a start of kubo leaves it. */
+function putRepo(maker: 'agent' | 'operator', folder = 'daemons/ipfs/home'): void {
+  put(
+    `${folder}/config`,
+    JSON.stringify({ Identity: { PeerID: 'id' }, Addresses: {}, Datastore: {} }),
+  );
+  if (maker === 'agent') put(`${folder}/${madeByAgent}`);
+}
+
+test.each(['kubo', 'ipfs-cluster'])(
+  'a new kubo of the engine %s is private, and stays so',
+  (engine) => {
+    const notices = [expect.stringContaining('until daemons.ipfs.privateNetwork is false')];
+    expect(start({ content: { engine } })).toMatchObject({
+      ipfs: { privateNetwork: true },
+      notices,
+    });
+    putRepo('agent');
+    expect(start(null).ipfs?.privateNetwork).toBe(true);
+    expect(start(inKubo({ network: 'public' })).ipfs?.privateNetwork).toBe(true);
+  },
+);
+
+test.each([{ privateNetwork: false }, { network: 'public' }, { network: 'local' }])(
+  'a new kubo with %j gets no key',
+  (given) => expect(start(inKubo(given)).ipfs).toEqual({ mode: 'managed', ...given }),
+);
+
+test('a local kubo that stores copies becomes private when it is let out', () => {
+  start(inKubo({ network: 'local' }));
+  putRepo('agent');
+  const { ipfs } = start(inKubo({ network: 'public' }));
+  expect(ipfs).toEqual({ mode: 'managed', network: 'public', privateNetwork: true });
+});
+
 test.each([
-  [{ network: 'local' }, { network: 'public' }],
+  ['agent', true],
+  ['operator', undefined],
+] as const)(
+  'a supervised kubo of the %s gets privateNetwork %s with its first copies',
+  (maker, key) => {
+    expect(start({ daemons: { ipfs: { mode: 'managed' } } }).ipfs).toEqual({ mode: 'managed' });
+    putRepo(maker);
+    expect(start(inKubo()).ipfs?.privateNetwork).toBe(key);
+  },
+);
+
+test('a public kubo that has copies stays public, and its replacement is private', () => {
+  start(inKubo({ privateNetwork: false }));
+  putRepo('agent');
+  put('content/kubo/content.sqlite');
+  expect(start(inKubo()).ipfs).toEqual({ mode: 'managed' });
+  rmSync(join(data, 'daemons/ipfs/home'), { recursive: true });
+  expect(start(inKubo()).ipfs?.privateNetwork).toBe(true);
+});
+
+test("a new kubo keeps an operator's own key", () => {
+  put('daemons/ipfs/home/swarm.key');
+  expect(start(inKubo()).ipfs).toEqual({ mode: 'managed' });
+});
+
+test("an operator's repo whose disk is not mounted is not taken for a new one", () => {
+  const folder = join(data, 'disk');
+  put('daemons/ipfs/known-home', `id\n${folder}\n`);
+  expect(start(inKubo({ folder })).ipfs).toEqual({ mode: 'managed', folder });
+  expect(start(inKubo({ folder: join(data, 'new') })).ipfs?.privateNetwork).toBe(true);
+});
+
+test.each([
+  [{ network: 'local' }, { network: 'public', privateNetwork: false }],
   [{ privateNetwork: true }, { privateNetwork: false }],
 ])('%j outlasts its line and its repo, until %j', (confining, opening) => {
   start(inKubo(confining));
@@ -74,6 +143,7 @@ test.each([
   const notices = [expect.stringContaining('until daemons.ipfs.')];
   expect(start(inKubo())).toMatchObject({ ipfs: confining, notices });
   expect(start(inKubo(opening)).ipfs).toEqual({ mode: 'managed', ...opening });
+  putRepo('agent');
   expect(start(null).ipfs).toEqual({ mode: 'managed' });
 });
 
@@ -88,7 +158,10 @@ test.each([
   ['an unknown kubo', () => undefined, 'local'],
   [
     'another folder',
-    () => [start(inKubo()), put('daemons/ipfs/known-home', 'id\n/other\n')],
+    () => [
+      start(inKubo({ privateNetwork: false })),
+      put('daemons/ipfs/known-home', 'id\n/other\n'),
+    ],
     'local',
   ],
   ['itself, without a record', () => put('daemons/ipfs/home/version'), undefined],

@@ -1,0 +1,86 @@
+/**
+ * Gives a managed follower the blocks of its pins while the fleet has private and public kubos. A
+ * follower fetches only through its kubo, and those two kinds can't connect. A service needs no
+ * such help, because its agent brings each copy into kubo.
+ */
+import { LRUCache } from 'lru-cache';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { wantedCid } from '../../content/formats/cid-text.ts';
+import { ownQueue, recover } from '../../daemons/cluster/rest.ts';
+import { type DaemonClient, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
+import { importCar } from '../../daemons/kubo/import-car.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Node } from '../../node/node.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createReconcileLoop, type ReconcileLoop } from '../../system/reconcile-loop.ts';
+
+const roundMs: Ms = 5000;
+const silentMsMax: Ms = 60_000;
+/** A pin is tried again after this long. */
+const triedMs: Ms = 60_000;
+const triedMax = 10_000;
+
+export interface FollowerFeedDeps {
+  readonly node: () => Pick<Node, 'stores' | 'directory'> | null;
+  readonly daemons: () => Pick<Daemons, 'one'>;
+  readonly isInOtherNetwork: (member: PeerId) => boolean;
+  readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export function createFollowerFeed(deps: FollowerFeedDeps): Pick<ReconcileLoop, 'start' | 'stop'> {
+  const aborter = new AbortController();
+  const tried = new LRUCache<string, true>({ max: triedMax, ttl: triedMs });
+
+  const ask = <T>(work: (signal: AbortSignal, onPart: () => void) => Promise<T>): Promise<T> =>
+    withDeadline(silentMsMax, "the follower's pins", work, aborter.signal);
+
+  function onFailure(error: unknown): void {
+    if (!aborter.signal.aborted) deps.onFailure("a follower's pin got no blocks", error);
+  }
+
+  async function feed(
+    { stores }: Pick<Node, 'stores'>,
+    to: { readonly follower: DaemonClient; readonly kubo: Endpoint },
+    [theirs, state]: readonly [string, string],
+  ): Promise<void> {
+    const cid = wantedCid(theirs)?.toV1().toString();
+    if (cid === undefined || !state.startsWith('pin') || tried.has(theirs)) return;
+    if ((await stores.catalog.query('pins.get', { cid })).value === null) return;
+    await ask((...how) => importCar(to.kubo, deps.car(cid), ...how)).finally(() =>
+      tried.set(theirs, true),
+    );
+    if (state === 'pin_error') await ask((signal) => recover(to.follower, theirs, signal, true));
+  }
+
+  async function round(): Promise<undefined> {
+    const node = deps.node();
+    const daemon = deps.daemons().one('ipfs_cluster_follow');
+    const { mode, state, finding } = daemon.view();
+    if (node === null || mode !== 'managed' || state !== 'running' || finding === null) return;
+    const { members } = node.directory.configuration();
+    if (!members.some(({ peerId }) => deps.isInOtherNetwork(peerId))) return;
+    const [endpoint, kubo] = [daemon.endpoint(), deps.daemons().one('ipfs').endpoint()];
+    if (endpoint === null || kubo === null) return;
+    await withClient(endpoint, async (follower) => {
+      const own = String(finding.facts.peer_id);
+      for (const entry of await ask((...how) => ownQueue(follower, own, ...how)))
+        if (!aborter.signal.aborted) await feed(node, { follower, kubo }, entry).catch(onFailure);
+    });
+  }
+
+  const rounds = createReconcileLoop({
+    name: 'feed-follower',
+    periodMs: roundMs,
+    run: round,
+    onFailure,
+  });
+
+  return {
+    start: rounds.start,
+    stop: () => {
+      aborter.abort();
+      return rounds.stop();
+    },
+  };
+}
