@@ -1,6 +1,6 @@
 /**
- * Counts one signal once. Under a launcher (main.ts), a signal to the process group or to every
- * process of a service arrives twice: directly, and passed on. Node does not tell the sender.
+ * Counts one signal once. `timeout`, a closing terminal and a launcher (main.ts) each deliver one
+ * stop twice: to the process, and to its group. Node does not tell the sender.
  */
 import type { Ms } from '../base/brand.ts';
 
@@ -8,17 +8,12 @@ const echoMsMax: Ms = 1000;
 
 type Listener = (signal: NodeJS.Signals) => void;
 
-const hasLauncher = (): boolean =>
-  process.env.BELLWETHER_LAUNCHER === `${process.ppid} ${process.pid}`;
-
-/** Under a launcher, drops one repeat of a signal that comes within a second. */
+/** Drops the repeats of a signal that come within a second. */
 export function withoutEchoes(listener: Listener): Listener {
   const echoEndsMs = new Map<NodeJS.Signals, Ms>();
   return (signal) => {
-    const isEcho = performance.now() < (echoEndsMs.get(signal) ?? 0);
-    echoEndsMs.delete(signal);
-    if (isEcho) return;
+    if (performance.now() < (echoEndsMs.get(signal) ?? 0)) return;
     listener(signal);
-    if (hasLauncher()) echoEndsMs.set(signal, performance.now() + echoMsMax);
+    echoEndsMs.set(signal, performance.now() + echoMsMax);
   };
 }

@@ -1,13 +1,14 @@
 /**
  * The round of the profile `locks`. Five contenders want one lock while the agents and the network
- * have the usual faults, and commands and guards are killed and frozen. No two jobs may overlap.
+ * have the usual faults, and commands and guards are killed and frozen. No two jobs may overlap,
+ * also where they leave their process group or their session.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { createPrng } from '../../src/base/prng.ts';
 import { until } from '../e2e/cluster.ts';
-import { type Contender, contend, overlapsIn, runsIn } from '../e2e/locked-jobs.ts';
+import { type Contender, contend, overlapsIn, runsIn, wrappers } from '../e2e/locked-jobs.ts';
 import { judgeLeaders } from './checker.ts';
 import { type ChaosNode, createCluster } from './cluster.ts';
 import { episode, type Scene } from './faults.ts';
@@ -38,7 +39,8 @@ function count(tally: Record<string, number>, name: string): void {
 async function keepContending(node: ChaosNode, token: string): Promise<void> {
   while (!isOver) {
     const flags = ['job', '--ttl', '5s', '--url', node.url, '--token', token];
-    const contender = contend(cluster.program, flags, file, prng.pick([0.3, 2, 6, 12]));
+    const seconds = prng.pick([0.3, 2, 6, 12]);
+    const contender = contend(cluster.program, flags, file, seconds, prng.pick(wrappers));
     contenders.add(contender);
     const { exit, err } = await contender.ended;
     count(answers, `exit ${exit}`);

@@ -6,8 +6,14 @@ import { text } from 'node:stream/consumers';
 import { nodeBinary } from './program.ts';
 
 /** Each line has the fence, the time in ms, and the pid of the guard. */
-const stamp = 'echo "$BELLWETHER_FENCE $(date +%s%3N) $PPID" >>"$0"';
-const script = `trap '' TERM; (while :; do ${stamp}; sleep 0.05; done) & ${stamp}; sleep "$1"`;
+const stamp = 'now=$(date +%s%3N); echo "$BELLWETHER_FENCE $now $GUARD" >>"$0"';
+/** The child outlasts the main process by a moment. */
+const child = `end=$((now + $1 + 300)); while [ $now -lt $end ]; do ${stamp}; sleep 0.05; done`;
+const script = `trap '' TERM; ${stamp}; (${child}) & sleep "$1"e-3`;
+
+/** What a job is started through. All but the first leave the guard's process group. */
+export const wrappers = ['env', 'timeout 1h', 'setsid', 'setsid --fork'] as const;
+export type Wrapper = (typeof wrappers)[number];
 
 export interface Run {
   readonly fence: number;
@@ -29,8 +35,11 @@ export function contend(
   flags: string[],
   file: string,
   seconds: number,
+  wrapper: Wrapper,
 ): Contender {
-  const words = [program, 'lock', ...flags, '--', 'sh', '-c', script, file, String(seconds)];
+  const start = ['sh', '-c', `export GUARD=$PPID; exec ${wrapper} "$@"`, 'start'];
+  const job = ['sh', '-c', script, file, String(seconds * 1000)];
+  const words = [program, 'lock', ...flags, '--', ...start, ...job];
   const child = spawn(nodeBinary(), words, { stdio: ['ignore', 'ignore', 'pipe'] });
   const ended = Promise.all([once(child, 'exit'), text(child.stderr)]);
   const children = `/proc/${child.pid}/task/${child.pid}/children`;

@@ -1,12 +1,17 @@
 /** `bellwether lock` on real agents, judged by the jobs' own timestamps. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { listedInProc } from '../../src/cli/lock/process-table.ts';
 import type { Lock } from '../../src/client/index.ts';
 import { locksMax } from '../../src/wire/lock.ts';
 import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { jobsUnder } from './jobs-under.ts';
 import { overlapsIn, runsIn } from './locked-jobs.ts';
+import { nodeBinary } from './program.ts';
 import { send } from './requests.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
@@ -36,6 +41,50 @@ test("the job gets its words, input and a rising fence, and its exit code is the
   expect(await lock('master-1', 'a', '--', '/no/such')).toMatchObject({ exit: 127 });
 });
 
+test('the command waits for the work that a job leaves, and names what outlasts --linger', async () => {
+  const out = join(cluster.dir, 'late.txt');
+  const late = `(setsid sh -c 'sleep 2; echo done >${out}' &) >/dev/null 2>&1`;
+  const endless = 'setsid sleep 600 >/dev/null 2>&1 & echo $!';
+  const [waited, ended, signalled] = await Promise.all([
+    lock('master-1', 'late', '--', 'sh', '-c', late),
+    lock('master-1', 'endless', '--linger', '1s', '--', 'sh', '-c', endless),
+    lock('master-1', 'real-time', '--', 'sh', '-c', 'kill -40 $$'),
+  ]);
+  expect(waited).toMatchObject({ exit: 0, err: '' });
+  expect(readFileSync(out, 'utf8')).toBe('done\n');
+  const pid = Number(ended.out);
+  expect(ended).toMatchObject({ exit: 0, err: expect.stringContaining(`sleep (pid ${pid})`) });
+  expect(listedInProc(pid)).toBeNull();
+  expect(signalled.exit).toBe(255);
+});
+
+test('signals reach a job outside the process group, and an echo of a stop does not kill it', async () => {
+  const file = join(cluster.dir, 'signals.txt');
+  const heard = () => (existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : []);
+  const traps = ['HUP', 'USR1', 'TERM'].map((name) => `trap 'echo ${name} >>${file}' ${name}`);
+  const job = `${traps.join('; ')}; echo $$ >${file}; while :; do sleep 0.1; done`;
+  const words = ['lock', 'signals', ...on('master-1'), '--', 'setsid', '-f', 'sh', '-c', job];
+  const command = spawn(nodeBinary(), [cluster.program, ...words], {
+    detached: true,
+    stdio: 'ignore',
+  });
+  onTestFinished(() => void command.kill('SIGKILL'));
+  const ended = once(command, 'exit');
+  await poll(heard).toHaveLength(1);
+  for (const [at, signal] of (['SIGHUP', 'SIGHUP', 'SIGUSR1'] as const).entries()) {
+    command.kill(signal);
+    await poll(heard).toHaveLength(at + 2);
+  }
+  command.kill('SIGTERM');
+  process.kill(-Number(command.pid), 'SIGTERM');
+  await poll(heard).toHaveLength(5);
+  command.kill('SIGUSR1');
+  await poll(() => heard().slice(1)).toEqual(['HUP', 'HUP', 'USR1', 'TERM', 'USR1']);
+  const isGone = () => listedInProc(Number(heard()[0])) === null;
+  await poll(() => isGone() || !command.kill('SIGTERM')).toBe(true);
+  expect(await ended).toEqual([143, null]);
+});
+
 test('a leecher, a bad name and a short time to live are refused', async () => {
   expect(await lock('leecher-1', 'a', '--', 'true')).toMatchObject({ exit: 6 });
   expect(await lock('master-1', 'a/b', '--', 'true')).toMatchObject({ exit: 2 });
@@ -55,14 +104,14 @@ test('--hold keeps the lock after a short job, and --no-wait gives up', async ()
 });
 
 test.each([
-  ['command', 'SIGKILL'],
-  ['command', 'SIGSTOP'],
-  ['guard', 'SIGKILL'],
-  ['both', 'SIGKILL'],
+  ['command', 'SIGKILL', 'timeout 1h'],
+  ['command', 'SIGSTOP', 'setsid --fork'],
+  ['guard', 'SIGKILL', 'setsid'],
+  ['both', 'SIGKILL', 'setsid'],
 ] as const)(
-  'after the %s gets %s, the next job starts only when the first is gone',
-  async (who, signal) => {
-    const jobs = jobsUnder(cluster, `${who}-${signal}`);
+  'after the %s gets %s, the next job starts only when the first, under %s, is gone',
+  async (who, signal, wrapper) => {
+    const jobs = jobsUnder(cluster, `${who}-${signal}`, wrapper);
     const first = jobs.start('master-2', '--ttl', '5s');
     await poll(() => jobs.runs().length).toBe(1);
     jobs.start('worker-1');

@@ -1,6 +1,7 @@
 /** The `lock` command, which runs a job on one machine at a time. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Ms } from '../../base/brand.ts';
+import { readProcFile } from '../../system/process-identity.ts';
 import {
   lockHoldMsMax,
   lockNamePattern,
@@ -12,12 +13,16 @@ import {
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
+import { clean } from '../table.ts';
 import { acquire } from './acquire.ts';
 import { runUnderLock } from './hold.ts';
 import { release } from './release.ts';
 import { exitCodeAfter, watchSignals } from './signals.ts';
 
+const lingerMsDefault: Ms = 60_000;
+
 interface Options {
+  readonly linger: Ms;
   readonly ttl: Ms;
   readonly hold?: Ms;
   readonly wait: boolean;
@@ -38,16 +43,35 @@ const durationWithin =
     throw new InvalidArgumentError(`It takes ${range}.`);
   };
 
+/** Node reads other bytes as U+FFFD, and may have started this process anew since then. */
+function requireUtf8(words: readonly string[], env: NodeJS.ProcessEnv): void {
+  const isChanged = (text: string): boolean => text.includes('\uFFFD');
+  const refusal = (what: string, remedy: string): ExitError =>
+    new ExitError('usage', `${what} is not UTF-8, so the job would get other bytes; ${remedy}`);
+  const word = words.find(isChanged);
+  if (word !== undefined) throw refusal(`the argument '${clean(word)}'`, 'put it into a script');
+  // `process.env` hides a variable whose name is not UTF-8.
+  const variables = [
+    ...Object.entries(env).map((pair) => pair.join('=')),
+    ...(readProcFile('/proc/self/environ') ?? '').split('\0'),
+  ];
+  const [name] = variables.find(isChanged)?.split('=') ?? [];
+  if (name !== undefined)
+    throw refusal(`the variable ${clean(name)}`, 'unset it, or set it in a script');
+}
+
 async function lock({ client, io, args, options, exit }: Context): Promise<void> {
   const [name = '', ...words] = args as string[];
   const {
     ttl,
     hold = 0,
+    linger: lingerMs,
     wait,
     leader,
     url = io.env.BELLWETHER_URL,
   } = options as unknown as Options;
   if (words[0] === '') throw new ExitError('usage', 'the command to run is empty');
+  requireUtf8(words, io.env);
   if (leader && url?.includes(','))
     throw new ExitError('usage', "--leader takes one URL: that of this machine's agent");
   const wanted = { name, ttlMs: ttl, holdMs: hold, waits: wait, needsLead: leader === true };
@@ -56,7 +80,9 @@ async function lock({ client, io, args, options, exit }: Context): Promise<void>
   try {
     const grant = await acquire(client, io, wanted, stopped);
     if (grant !== null && !stopped.aborted)
-      return exit(await runUnderLock({ ...wanted, ...grant, client, io, words, signals }));
+      return exit(
+        await runUnderLock({ ...wanted, ...grant, client, io, words, lingerMs, signals }),
+      );
     if (grant !== null) await release({ ...wanted, ...grant, client, io, hasStarted: false });
     io.err(
       `bellwether: ${stopped.reason} ended the wait for the lock ${name}; no job was started\n`,
@@ -94,6 +120,14 @@ export function addLockCommand(program: Command, act: Act): void {
       '--hold <duration>',
       'keep the lock until this long after the start, however the command ends',
       durationWithin(0, lockHoldMsMax, 'up to 7d'),
+    )
+    .addOption(
+      new Option(
+        '--linger <duration>',
+        'how long to wait for the processes that the command leaves running, before they are ended',
+      )
+        .argParser(durationWithin(0, lockHoldMsMax, 'up to 7d'))
+        .default(lingerMsDefault, '1m'),
     )
     .hook('preAction', requireSeparator)
     .action(act(lock));

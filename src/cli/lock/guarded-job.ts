@@ -1,30 +1,34 @@
-/** The command's side of the guard. It ends the job's group if the guard is dead or frozen. */
+/** The command's side of the guard. It ends the job if the guard is dead or frozen. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { systemCode } from '../../base/error.ts';
+import type { Ms } from '../../base/brand.ts';
 import { workerFile } from '../../base/worker-file.ts';
-import { outlives } from '../../daemons/proc.ts';
 import { awake, deadlinePollMs, type GuardOrder, type GuardReport } from './guard-api.ts';
 import { type Instant, msSince } from './instant.ts';
+import { type JobScope, leftAfter, namesOf, notifyJob, signalJob } from './job-processes.ts';
+import { startOf } from './process-table.ts';
+import type { SignalTarget } from './signals.ts';
 
-export interface GuardedJob {
-  /** Resolves once the whole process group is gone; with null if the job was killed with it. */
+/** Processes that outlast SIGKILL for so long are named. */
+const dyingMs: Ms = 5000;
+
+export interface GuardedJob extends SignalTarget {
+  /** Resolves once all the job's processes are gone; with null if the job was killed. */
   readonly ended: Promise<GuardReport | null>;
   /**
    * Waits for the guard's answer, and gives false if it dies without one. After its death this
-   * process watches the group itself. Takes one call at a time.
+   * process watches the job itself. Takes one call at a time.
    */
   isWatched(): Promise<boolean>;
   renewed(sent: Instant): void;
-  signal(signal: NodeJS.Signals): void;
 }
 
 export async function startGuardedJob(
   words: readonly string[],
   env: NodeJS.ProcessEnv,
   order: GuardOrder,
+  tell: (text: string) => void,
 ): Promise<GuardedJob> {
   const file = fileURLToPath(workerFile('guard-process', import.meta.url));
   const guard = spawn(process.execPath, [file, JSON.stringify(order), ...words], {
@@ -33,7 +37,8 @@ export async function startGuardedJob(
     env,
   });
   await once(guard, 'spawn');
-  const group = Number(guard.pid);
+  const pid = Number(guard.pid);
+  const job: JobScope = { guard: pid, started: startOf(pid), mark: order.mark };
   let { sent } = order;
   let report: GuardReport | null = null;
   let isGone = false;
@@ -42,12 +47,7 @@ export async function startGuardedJob(
   let answer: ((isAwake: boolean) => void) | null = null;
 
   function signal(name: NodeJS.Signals): void {
-    try {
-      if (!isGone) process.kill(-group, name);
-    } catch (thrown) {
-      // The group is empty, or only processes of another user are left. `ended` waits for those.
-      if (!['ESRCH', 'EPERM'].includes(systemCode(thrown) ?? '')) throw thrown;
-    }
+    if (!isGone) signalJob(job, name);
   }
 
   function checkDeadlines(): void {
@@ -76,9 +76,15 @@ export async function startGuardedJob(
     const poll = setInterval(checkDeadlines, deadlinePollMs);
     await once(guard, 'close');
     settle(false);
-    for (signal('SIGKILL'); await outlives(group); signal('SIGKILL')) await wait(10);
-    isGone = true;
     clearInterval(poll);
+    signal('SIGKILL');
+    // From now on, the id of the guard's group may be given to another process.
+    isGone = true;
+    const left = await leftAfter(job, dyingMs, 'SIGKILL');
+    if (left.length > 0) {
+      tell(`waiting for the processes of the job that can't be killed: ${namesOf(left)}`);
+      await leftAfter(job, Number.POSITIVE_INFINITY, 'SIGKILL');
+    }
     return report;
   }
 
@@ -89,6 +95,7 @@ export async function startGuardedJob(
   return {
     ended: end(),
     signal,
+    notify: (name) => notifyJob(job, name),
     isWatched,
     renewed(next) {
       if (hasLapsed) return;

@@ -1,4 +1,5 @@
 /** Runs a job under a granted lock: renews the lock, passes signals on, and releases it. */
+import { randomBytes } from 'node:crypto';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { type Client, ClientError } from '../../client/index.ts';
@@ -25,6 +26,7 @@ export interface Holding extends LockWanted, Grant {
   readonly client: Client;
   readonly io: Io;
   readonly words: readonly string[];
+  readonly lingerMs: Ms;
   readonly signals: SignalWatch;
 }
 
@@ -90,11 +92,13 @@ async function endWithLead(
 
 /** Resolves with the job's exit code. Throws `outcome unknown` if the job was cut short. */
 export async function runUnderLock(holding: Holding): Promise<number> {
-  const { io, name, fence, words, sent, ttlMs, signals } = holding;
+  const { io, name, fence, words, sent, ttlMs, lingerMs, signals } = holding;
+  const tell = (text: string): void => io.err(`bellwether: ${clean(text)}\n`);
   const env = { ...io.env, BELLWETHER_LOCK: name, BELLWETHER_FENCE: String(fence) };
   const { termMs, killMs } = timetableOf(ttlMs);
-  const job = await startGuardedJob(words, env, { sent, termMs, killMs });
-  signals.passTo(job.signal);
+  const mark = `BELLWETHER_JOB_${randomBytes(12).toString('hex').toUpperCase()}`;
+  const job = await startGuardedJob(words, env, { sent, termMs, killMs, lingerMs, mark }, tell);
+  signals.passTo(job);
   const done = new AbortController();
   const renewing = keepRenewing(holding, job, done.signal);
   const following = holding.leader === null ? null : endWithLead(holding, job, done.signal);
@@ -103,7 +107,12 @@ export async function runUnderLock(holding: Holding): Promise<number> {
   const failure = (await following) ?? (await renewing);
   const wasStopped = signals.stopped.aborted;
   await release({ ...holding, hasStarted: report?.error === undefined });
-  if (report?.error) io.err(`bellwether: ${clean(`${words[0]}: ${report.error}`)}\n`);
+  if (report?.error) tell(`${words[0]}: ${report.error}`);
+  if (report?.ended)
+    tell(
+      `ended what still ran ${lingerMs / 1000} s after the job's main process (--linger): ` +
+        report.ended,
+    );
   if (report !== null && !report.hasLapsed) return report.code;
   if (wasStopped) return exitCodeAfter(signals.stopped);
   const why = failure ?? 'it was killed, or this command or its guard was stopped';

@@ -17,6 +17,16 @@ test.each(['a echo --no-wait', 'a echo -- x', 'a true'])('lock %s lacks its --',
   });
 });
 
+test('an argument that is not UTF-8 is refused before the lock is taken', async () => {
+  const acquire = vi.fn();
+  const { run } = await withLocks({ acquire });
+  expect(await run(['lock', 'a', '--', 'cat', 'caf\uFFFD'])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('is not UTF-8'),
+  });
+  expect(acquire).not.toHaveBeenCalled();
+});
+
 test('an unconfirmed take is no job that was cut short', async () => {
   const acquire = vi.fn((_: object) =>
     Promise.reject(new AgentError('outcome-unknown', 'no quorum')),
@@ -35,13 +45,13 @@ test('a signal ends the wait with a reason, and a grant in flight is given back'
   async function acquire() {
     // Without a listener, `emit` returns false, and Node would open its debugger.
     expect(process.emit('SIGUSR1')).toBe(true);
-    process.emit('SIGHUP', 'SIGHUP');
+    process.emit('SIGTERM', 'SIGTERM');
     return { fence: 7 };
   }
   const { run } = await withLocks({ acquire, release });
   expect(await run(['lock', 'a', '--hold', '1h', '--', 'true'])).toMatchObject({
-    code: 129,
-    err: expect.stringContaining('SIGHUP ended the wait for the lock a'),
+    code: 143,
+    err: expect.stringContaining('SIGTERM ended the wait for the lock a'),
   });
   expect(release).toHaveBeenCalledWith(expect.anything(), 7, true);
 });
