@@ -218,7 +218,7 @@ async function afterFailure(
     (await deleteUnfinished(repository, generation.number).catch(() => false));
   const advice = isDeleted
     ? `The new generation was deleted again, and backups go on in generation ${current.number}`
-    : "'backup prune' deletes old and unfinished generations";
+    : "'backup prune' deletes unfinished generations, and with --keep-for old ones";
   return new AgentError('disk-full', `${thrown.message}. ${advice}`, { cause: thrown });
 }
 

@@ -26,7 +26,7 @@ import { readBack, readPacksBack, type VerifyOptions } from './verify-target.ts'
 const growthMax = 1.25;
 
 export interface PruneOptions extends VerifyOptions {
-  /** With null, the snapshots of the older generations expire, and an unfinished one goes too. */
+  /** With null, no snapshot expires, and an unfinished generation goes. */
   readonly keepForMs: Ms | null;
   readonly nowMs: Ms;
 }
@@ -65,7 +65,6 @@ async function neededFor(contents: Contents, scope: SnapshotRange): Promise<Reas
     contents.snapshots.find(isFull),
     'there is no complete snapshot of the whole cluster after it',
   );
-  reasons.set(snapshots[0], 'it is the newest');
   return reasons;
 }
 
@@ -217,12 +216,9 @@ export async function planPrune(history: History, options: PruneOptions): Promis
   const ageOf = (one: Snapshot, at: number): Ms =>
     agesMs[at] ?? ageOfAbandoned(dateOf(one), datesMs, agesMs);
   const isByAge = keepForMs !== null;
-  const expired = snapshots.filter((one, at) =>
-    isByAge ? ageOf(one, at) > keepForMs : one.generation !== current,
-  );
+  const expired = snapshots.filter((one, at) => isByAge && ageOf(one, at) > keepForMs);
   // An unread snapshot has no known age, but is older than those of the later generations.
   const mayBeYoung = (one: Generation): boolean =>
-    isByAge &&
     unread.some(({ generation }) => generation === one) &&
     !expired.some(({ generation }) => generation.number > one.number);
   const old = repository.generations.filter(

@@ -92,6 +92,9 @@ async function firstFileOf(target: Target): Promise<string | null> {
   return null;
 }
 
+export const isEmptyTarget = async (target: Target): Promise<boolean> =>
+  (await firstFileOf(target)) === null;
+
 /** null if the target is empty. Throws `forbidden` for a wrong passphrase. */
 export async function findRepository(
   target: Target,
@@ -166,7 +169,7 @@ export async function reopenRepository(target: Target, owner: Owner): Promise<Re
     throw new AgentError(
       'unavailable',
       `the target ${target.shown} is empty or not there, so no backup was made; ` +
-        'mount its disk, or begin it anew with a run without --existing',
+        'mount its disk, or begin it anew with --yes and without --existing',
     );
   checkOwner(found, owner.clusterId);
   return found;
@@ -185,7 +188,7 @@ export async function openOrInitRepository(target: Target, owner: Owner): Promis
   const recipient = passphraseRecipient(typedForm(passphrase), workFactor);
   const sealedKey = await buffer(encrypted(recipient, [Buffer.from(text)]));
   // Another first run may have been faster.
-  if ((await firstFileOf(target)) !== null) return openOrInitRepository(target, owner);
+  if (!(await isEmptyTarget(target))) return openOrInitRepository(target, owner);
   await target.put(keyPath, () => [sealedKey]);
   return repositoryOf({ target, generations: [] }, sealedKey, text);
 }

@@ -145,7 +145,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'backup --to s3://bucket/cluster --key-file backup.key',
     'backup schedule --to /mnt/backup/cluster --key-file /root/backup.key',
     'backup ls --from /mnt/backup/cluster --key-file backup.key',
-    'backup cluster.backup --with-blocks',
+    'backup cluster.backup',
   ],
   restore: [
     'restore --from /mnt/backup/cluster --key-file backup.key --only @family/photos',

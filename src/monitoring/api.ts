@@ -69,6 +69,8 @@ export interface CompleteBackup {
 
 /** An absent field stays as it is. */
 interface ConditionChange {
+  /** Stands for a path at which the target was found. */
+  readonly pathId?: string | undefined;
   readonly damage?: string | null | undefined;
   readonly shortage?: string | null | undefined;
 }
@@ -78,6 +80,8 @@ export interface BackupRecords {
   status(): BackupStatus | null;
   record(backup: CompleteBackup, timeoutMs: Ms): Promise<void>;
   schedule(only: string[] | null, timeoutMs: Ms): Promise<void>;
+  /** The ids of the paths that have had a target. */
+  paths(): readonly string[];
   /** The targets that are damaged or short of room. */
   conditions(): readonly TargetCondition[];
   setCondition(id: string, change: ConditionChange, timeoutMs: Ms): Promise<void>;

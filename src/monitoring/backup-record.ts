@@ -1,6 +1,6 @@
 /**
  * What the cluster knows of its backups: the last complete one, whether a timer is to make them,
- * and what is wrong with their targets. The commands write all three.
+ * where their targets are, and what is wrong with those. The commands write all of it.
  */
 import type { Ms } from '../base/brand.ts';
 import { timeText } from '../system/time-text.ts';
@@ -10,6 +10,7 @@ import type { SharedRows } from './shared-rows.ts';
 /** The members' clocks may differ by this much. */
 const skewMsMax: Ms = 600_000;
 const targetsMax = 8;
+const pathsMax = 64;
 
 export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupRecords {
   function status(): BackupStatus | null {
@@ -46,6 +47,7 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
       );
     },
     conditions: () => rows.now().backup.targets,
+    paths: () => rows.now().backup.paths ?? [],
     setCondition: (id, change, timeoutMs) =>
       rows.update(
         'backup',
@@ -54,7 +56,10 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
           const { damage = old?.damage ?? null, shortage = old?.shortage ?? null } = change;
           const own = damage === null && shortage === null ? [] : [{ id, damage, shortage }];
           const others = row.targets.filter((one) => one !== old);
-          return { ...row, targets: [...others, ...own].slice(-targetsMax) };
+          const targets = [...others, ...own].slice(-targetsMax);
+          if (change.pathId === undefined) return { ...row, targets };
+          const paths = [...new Set([...(row.paths ?? []), change.pathId])].slice(-pathsMax);
+          return { ...row, targets, paths };
         },
         timeoutMs,
       ),

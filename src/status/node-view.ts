@@ -63,7 +63,7 @@ export interface NodeViewDeps {
   /** The warnings about API access and TLS. */
   readonly warnings: () => Warning[];
   readonly alerts: () => readonly Alert[];
-  readonly backups: () => Pick<BackupRecords, 'status' | 'conditions'> | undefined;
+  readonly backups: () => Pick<BackupRecords, 'status' | 'conditions' | 'paths'> | undefined;
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
   /** Why this machine's kubo can't be used, or null. */
@@ -298,7 +298,14 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     const own = { backupTargets, removal: node.removal(), exposure: deps.exposure() };
     const incidents = incidentsOf({ ...(await situationOf(known, page)), ...own });
     const backup = deps.backups()?.status();
-    return { incidents, ...page, locks: stored.locks, ...(backup && { backup }) };
+    const backupPaths = [...(deps.backups()?.paths() ?? [])];
+    return {
+      incidents,
+      ...page,
+      locks: stored.locks,
+      ...(backup && { backup }),
+      ...(backupPaths.length > 0 && { backupPaths }),
+    };
   }
 
   const { metrics, health, replication } = deps;

@@ -3,13 +3,14 @@
  * is a SQLite file with one writer thread and several reader threads.
  */
 
-import type { LogIndex } from '../base/brand.ts';
+import type { CidText, LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { RowName } from '../catalog/index-changes.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
+import type { SnapshotStats } from './snapshot-file.ts';
 
 /** What opening the log found. Every irregularity is reported. */
 export interface OpenReport {
@@ -72,6 +73,17 @@ export type IndexedQuery = <Name extends QueryName>(
   args: QueryArgs<Name>,
 ) => Promise<IndexedResult<Name>>;
 
+export interface SnapshotOptions {
+  /** Set if no log is written meanwhile. */
+  readonly alone?: boolean;
+  readonly withPins?: boolean;
+}
+
+export interface CatalogSnapshot extends SnapshotStats {
+  /** With `withPins`, those of this very state; else empty. */
+  readonly pins: readonly CidText[];
+}
+
 export interface CatalogStore {
   appliedIndex(): LogIndex;
   /** The last entry applied since the start that was not only shared-index writes. */
@@ -104,12 +116,9 @@ export interface CatalogStore {
   verify(): Promise<void>;
   /**
    * Writes a consistent snapshot file (chunks + SHA-256) and returns its path and statistics.
-   * Rejects with `disk-full`, leaving no file, if the log might otherwise run out of space. Set
-   * `alone` if no log is written meanwhile.
+   * Rejects with `disk-full`, leaving no file, if the log might otherwise run out of space.
    */
-  snapshot(how?: {
-    readonly alone: boolean;
-  }): Promise<{ path: string; index: LogIndex; bytes: number; sha256: string }>;
+  snapshot(how?: SnapshotOptions): Promise<CatalogSnapshot>;
   /** Replaces the catalog by a snapshot file that was verified; durable when it resolves. */
   install(path: string): Promise<LogIndex>;
   close(): Promise<void>;

@@ -229,6 +229,11 @@ async function* partsOf(path: string): AsyncGenerator<Part> {
     throw damaged('the SHA-256 over the file does not match', end);
 }
 
+/** The CAR of a backup that has blocks, read in place. */
+export async function* blocksIn(path: string): AsyncGenerator<Uint8Array> {
+  for await (const { letter, bytes } of partsOf(path)) if (letter === 'B') yield bytes;
+}
+
 /** Hashes one section of the backup and writes it to its own file, unless `path` is null. */
 function createSection(path: string | null) {
   const file = path === null ? null : createWriteStream(path, { mode: 0o600 });

@@ -13,8 +13,7 @@ import { type SerializedError, serializeError } from '../system/call-protocol.ts
 import { sqliteFault } from '../system/sqlite.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
-import type { IndexedResult } from './api.ts';
-import type { SnapshotStats } from './snapshot-file.ts';
+import type { CatalogSnapshot, IndexedResult, SnapshotOptions } from './api.ts';
 
 export interface WorkerInput {
   readonly role: 'writer' | 'reader';
@@ -36,7 +35,7 @@ export interface CatalogFunctions {
   /** Builds a new database file from a snapshot file; the open one is not touched. */
   restore(snapshot: string, path: string): LogIndex;
   query(request: QueryRequest): IndexedResult<QueryName>;
-  snapshot(dir: string, alone: boolean): SnapshotStats;
+  snapshot(dir: string, how: SnapshotOptions): CatalogSnapshot;
   close(): void;
 }
 

@@ -158,7 +158,7 @@ async function closeWriter(writer: CatalogThread): Promise<void> {
 async function writeAnew(dir: string, current: RedundantFile<Current>, writer: CatalogThread) {
   const number = current.value().number + 1;
   const path = join(dir, fileName(number));
-  const copy = await writer.call('snapshot', dir, true);
+  const copy = await writer.call('snapshot', dir, { alone: true });
   await writer.call('restore', copy.path, path);
   await current.write({ number, previous: null });
   await writer.call('open', path);
@@ -313,8 +313,7 @@ async function openNamed(
         return index;
       }),
     verify: () => onReader((reader) => reader.call('verify')),
-    snapshot: ({ alone } = { alone: false }) =>
-      onReader((reader) => reader.call('snapshot', dir, alone)),
+    snapshot: (how = {}) => onReader((reader) => reader.call('snapshot', dir, how)),
     install,
     close: async () => {
       try {

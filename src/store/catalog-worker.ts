@@ -224,12 +224,19 @@ const functions: CatalogFunctions = {
   verify: () => verify(opened(), openPath),
   restore,
   query,
-  snapshot: (dir, alone) => {
+  snapshot: (dir, { alone = false, withPins = false }) => {
     const { db, catalog } = opened();
     return reading(db, () => {
       const index = catalog.appliedIndex();
       const target = join(dir, `${index}-${randomUUID()}.snapshot`);
-      return writeSnapshot(target, index, catalog.dump(), alone ? () => Infinity : undefined);
+      const pins = withPins ? statement(db, 'SELECT cid FROM pins ORDER BY cid').all() : [];
+      const stats = writeSnapshot(
+        target,
+        index,
+        catalog.dump(),
+        alone ? () => Infinity : undefined,
+      );
+      return { ...stats, pins: pins.map(({ cid }) => String(cid)) };
     });
   },
   close: () => {

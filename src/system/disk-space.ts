@@ -13,6 +13,9 @@ export interface DiskSpace {
   readonly isOutOfInodes?: true;
 }
 
+/** What content leaves free on a disk, unless `content.reserveBytes` is set. */
+export const reserveBytesDefault = 256 * 1024 * 1024;
+
 /** The databases need new files too. A small file system keeps a hundredth of its inodes. */
 const inodesReserved = 1000;
 

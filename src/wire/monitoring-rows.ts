@@ -88,6 +88,8 @@ export const monitoringRowSchemas = {
       .catch(null),
     /** Release 0.5 keeps and ignores it. */
     targets: listOf(targetCondition),
+    /** Hashes of the paths that have had a target. Release 0.7 keeps and ignores it. */
+    paths: z.array(z.string()).optional().catch(undefined),
   }),
 };
 export type MonitoringRowName = keyof typeof monitoringRowSchemas;

@@ -78,7 +78,7 @@ test('a kubo without peers resolves a name and reads it, after a rotation, a fai
   await expect(cli('worker-1', 'name', 'export', 'site', keyFile)).rejects.toThrow('only masters');
   await cli('master-1', 'name', 'export', 'site', keyFile);
   expect(await kubo.ipfs('key', 'import', 'site', keyFile)).toBe(id);
-  await cli('master-1', 'backup', backup);
+  await cli('master-1', 'backup', backup, '--catalog-only');
   await cli('master-1', 'authority', 'rotate');
   await cluster.signal(await cluster.leader(), 'SIGKILL');
   await cluster.leader();

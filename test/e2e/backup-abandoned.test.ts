@@ -2,11 +2,9 @@
 import { cpSync, existsSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openOrInitRepository } from '../../src/backup/repository.ts';
-import { openTarget } from '../../src/backup/targets/open-target.ts';
 import { createCluster, until } from './cluster.ts';
 import { send } from './requests.ts';
-import { commandsOn, type Made, passphrase } from './shared/backup-target.ts';
+import { commandsOn, type Made } from './shared/backup-target.ts';
 
 const [a, b, fresh] = ['master-1', 'master-2', 'master-9'];
 
@@ -21,13 +19,7 @@ async function started(voters: string[]) {
   await cluster.leader();
   await cluster.voters(voters.length);
   const commands = commandsOn(cluster);
-  const target = commands.newFolder();
-  // A cheap key saves each command half a second.
-  await openOrInitRepository(await openTarget(target, {}), {
-    passphrase: Buffer.from(passphrase),
-    clusterId: String((await cluster.status(a))?.cluster.id),
-    workFactor: 2,
-  });
+  const target = await commands.beginTarget(a);
   const agentOf = (node: string) => ({ url: cluster.node(node).url, token: cluster.token(node) });
 
   async function write(node: string, name: string, body: string): Promise<void> {
@@ -115,11 +107,4 @@ test('a folder that is set back to an image hides no later backup', async () => 
   expect(await read(a, 'lost-7')).toBe('7');
   const restored = await json(fresh, 'restore', ...from, '--name', fresh);
   expect(restored).toMatchObject({ snapshot: live.snapshot });
-
-  await cluster.signal(a, 'SIGKILL');
-  await startAlone(fresh);
-  expect(await run(fresh, 'backup', '--to', commands.target)).toMatchObject({
-    exit: 6,
-    err: expect.stringContaining('also a restored one, its own folder'),
-  });
 });

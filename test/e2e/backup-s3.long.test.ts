@@ -80,7 +80,7 @@ test.for([
   expect((await backUp()).sentBlocks).toBe(0);
   const next = await backUp('--new-generation');
   expect(next.sentBlocks).toBe(first.sentBlocks);
-  await cli('master-1', 'backup', 'prune', '--from', target);
+  await cli('master-1', 'backup', 'prune', '--from', target, '--keep-for', '1ms');
   expect(await json('master-1', 'backup', 'ls', '--from', target)).toMatchObject({
     snapshots: [{ id: next.snapshot, generation: 2, complete: true }],
     generations: [{ number: 2 }],

@@ -158,7 +158,15 @@ test('a damaged catalog of a cut log comes from a backup of another member', asy
   expect(jsonOf<Repaired>(alone).detail).toContain('--from FILE');
   const file = pathOf(it.dir, 'other.backup');
   const { url, data } = it.node('master-2');
-  const made = await runCommand(it.program, ['backup', file, '--url', url, '--data', data]);
+  const made = await runCommand(it.program, [
+    'backup',
+    file,
+    '--catalog-only',
+    '--url',
+    url,
+    '--data',
+    data,
+  ]);
   expect(made, made.err).toMatchObject({ exit: 0 });
   const mended = await repair(it, 'worker-1', '--from', file);
   expect(mended, mended.err).toMatchObject({ exit: 0 });

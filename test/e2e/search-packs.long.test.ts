@@ -90,7 +90,7 @@ test('results stay out of the log and the listings, and come back with a backup'
   expect(jsonOf(await cli('master-1', 'backup', whole, '--with-blocks', '--json'))).toMatchObject({
     pins: 1,
   });
-  await cli('master-1', 'backup', small);
+  await cli('master-1', 'backup', small, '--catalog-only');
   await cli('master-1', 'pin', 'rm', cid);
   await expect.poll(() => rows('witness-1', 'p'), deadline).toEqual([]);
   for (const pack of packs)

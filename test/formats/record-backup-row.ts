@@ -12,5 +12,6 @@ mkdirSync(target); // a recording is never replaced
 const { catalog, records } = openBackupRecords();
 await records.record({ snapshot: 'last', targetId: 'disk', tookMs: 5, only: null }, 1000);
 await records.setCondition('disk', { damage: 'a pack is lost', shortage: '1 GB is free' }, 1000);
+await records.setCondition('disk', { pathId: '0123456789abcdef' }, 1000);
 const chunks = [...catalog.dump()].map((one) => Buffer.from(one).toString('base64'));
 writeFileSync(join(target, 'backup-row.json'), `${JSON.stringify({ chunks }, null, 1)}\n`);

@@ -27,13 +27,13 @@ const forms: readonly Form[] = [
   {
     usage: '--to',
     needs: 'to',
-    takes: ['only', 'limitRate', 'newGeneration', 'existing'],
+    takes: ['only', 'limitRate', 'newGeneration', 'existing', 'yes'],
     run: async (options, io) => (await import('./to-target.ts')).backUpToTarget(options, io),
   },
   {
     usage: 'FILE',
     hasOperand: true,
-    takes: ['withBlocks'],
+    takes: ['catalogOnly', 'withBlocks'],
     run: (options, io, file) => makeBackup(file, options, io),
   },
   {
@@ -85,7 +85,7 @@ const forms: readonly Form[] = [
     usage: 'schedule',
     subcommand: 'schedule',
     needs: 'to',
-    takes: ['only', 'limitRate', 'at', 'keepFor'],
+    takes: ['only', 'limitRate', 'at', 'keepFor', 'yes'],
     run: async (options, io) => (await import('./schedule.ts')).installSchedule(options, io),
   },
 ];

@@ -21,12 +21,14 @@ import { seedInBackup } from '../../wire/s3-key.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { namesIn } from '../commands/name.ts';
-import { withAgentClient } from '../connection.ts';
+import { localFolder, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf, spellingsOf, withSpellings } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
 import { clean } from '../table.ts';
+import { checkRoom } from './file-room.ts';
+import { withHold } from './hold.ts';
 import type { BackupOptions, RestoreOptions } from './options.ts';
 
 const publicShownMax = 100;
@@ -88,7 +90,7 @@ function backupText(facts: BackupInfo): string {
   const complete = plural(facts.pinsWithBlocks, 'pin');
   const blocks =
     facts.blocks === null
-      ? 'without blocks'
+      ? 'without blocks: only the catalog, and NO content'
       : `${plural(facts.blocks, 'block')} of ${facts.blockBytes} bytes, of ${complete}`;
   return (
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
@@ -180,10 +182,9 @@ async function secretsOf(client: Client): Promise<Secrets> {
 
 export async function download(
   client: Client,
-  options: BackupOptions,
+  query: { readonly blocks: boolean },
   passphrase: Uint8Array | undefined,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const query = { blocks: options.withBlocks };
   if (passphrase === undefined) return (await client.getBackup(query)).body;
   const { withSealedKeys } = await import('../../operations/recovery/name-keys.ts');
   const secrets = await secretsOf(client);
@@ -191,12 +192,39 @@ export async function download(
   return secrets.size === 0 ? body : withSealedKeys(body, secrets, passphrase);
 }
 
+async function writeDraft(
+  client: Client,
+  draft: string,
+  {
+    options,
+    io,
+    passphrase,
+  }: { options: BackupOptions; io: Io; passphrase: Uint8Array | undefined },
+): Promise<void> {
+  if (options.catalogOnly)
+    return intoFile(draft, await download(client, { blocks: false }, passphrase), 0o600);
+  const watched = await checkRoom(client, dirname(draft), localFolder(options, io.env));
+  await withHold(client, async (hold) => {
+    // A backup in an outage is worth the most, and what is deleted meanwhile shows as missing.
+    await Promise.allSettled([hold(null)]);
+    await intoFile(draft, watched(await download(client, { blocks: true }, passphrase)), 0o600);
+  });
+}
+
+/** Only a file that has the content of every pin is called whole. */
+function verdictOf({ pins, pinsWithBlocks, blocks }: BackupInfo): string {
+  if (pinsWithBlocks === pins) return 'whole';
+  return blocks === null ? 'undamaged, but has NO content' : 'undamaged, but lacks content';
+}
+
 export async function makeBackup(file: string, options: BackupOptions, io: Io) {
+  if (options.catalogOnly && options.withBlocks)
+    throw new ExitError('usage', 'give either --catalog-only or --with-blocks');
   const path = targetOf(file);
   const given = await passphraseOf(options, io, { isNew: true });
   const passphrase = given && spellingsOf(given)[0];
   const make = async (client: Client, draft: string) => {
-    await intoFile(draft, await download(client, options, passphrase), 0o600);
+    await writeDraft(client, draft, { options, io, passphrase });
     await syncPath(draft);
     const { readBackup } = await loadRestore();
     const made = await readBackup(draft, passphrase);
@@ -209,7 +237,7 @@ export async function makeBackup(file: string, options: BackupOptions, io: Io) {
     await syncPath(dirname(to));
     return {
       value: { file: to, ...facts },
-      text: `${to} was read back whole\n${backupText(facts)}${keysText(facts)}`,
+      text: `${to} was read back ${verdictOf(facts)}\n${backupText(facts)}${keysText(facts)}`,
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
@@ -225,7 +253,7 @@ export async function verify(file: string, options: BackupOptions, io: Io) {
     verifyBackup(resolve(file), spelling),
   );
   const opens = passphrase && keysThatAre('included', facts) ? 'the keys open\n' : '';
-  const text = `${file} is whole\n${backupText(facts)}${keysText(facts)}${opens}`;
+  const text = `${file} is ${verdictOf(facts)}\n${backupText(facts)}${keysText(facts)}${opens}`;
   return { value: { file, ...facts }, text, lacks: keysAbsent(facts, passphrase) };
 }
 

@@ -144,7 +144,8 @@ async function verify(
     report.shortfalls === null ? "Its newest snapshot can't be read" : 'The rest restores';
   const damage =
     `${target.shown} is damaged. ${rest}, and the next backup sends again what ` +
-    `the cluster still has. 'backup --new-generation' and 'backup prune' clear the damaged files`;
+    `the cluster still has. The damaged files go with their generation: ` +
+    "run 'backup --new-generation', and then 'backup prune --keep-for'";
   return { value, text, lacks: [damage, incomplete].filter(Boolean).join('; '), code: 'damaged' };
 }
 

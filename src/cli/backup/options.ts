@@ -17,6 +17,8 @@ export interface BackupOptions extends SharedOptions {
   readonly limitRate?: number;
   readonly newGeneration?: boolean;
   readonly existing?: boolean;
+  readonly catalogOnly?: boolean;
+  /** Says what is the default anyway. */
   readonly withBlocks?: boolean;
   readonly at?: string;
   /** Infinity for `never`. */

@@ -114,8 +114,6 @@ export function pruneTarget(options: BackupOptions, io: Io): Promise<CommandOutc
       dryRun: options.dryRun === true,
     };
     const isByAge = options.keepFor !== undefined;
-    if (!isByAge && kept.length > 0 && generations.length === 0)
-      throw new AgentError('conflict', `${kept.join('; ')}. Nothing was deleted`);
     if (!options.json) io.out(planText(plan));
     const amount =
       `${plural(snapshots.length, 'snapshot')} and ` +
@@ -125,8 +123,7 @@ export function pruneTarget(options: BackupOptions, io: Io): Promise<CommandOutc
     const { isOnlyHidden } = await prune(repository, plan);
     const idle = isByAge
       ? 'there is nothing to delete yet\n'
-      : 'there is no older generation to delete; ' +
-        "give --keep-for, or begin one with 'backup --new-generation'\n";
+      : 'nothing is unfinished. To delete snapshots, give their age, as in --keep-for 30d\n';
     const hidden =
       'the bucket keeps versions, so this frees nothing until a lifecycle rule expires them\n';
     return {

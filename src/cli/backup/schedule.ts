@@ -5,7 +5,6 @@
 
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { openOrInitRepository } from '../../backup/repository.ts';
 import type { Target } from '../../backup/targets/api.ts';
 import { s3Variables } from '../../backup/targets/s3-requests.ts';
 import { systemReason } from '../../base/system-reason.ts';
@@ -20,6 +19,7 @@ import { installJob, type Machine, refuseRootJob, removeJob, thisMachine } from 
 import { type NightlyJob, type TimeOfDay, timeOf } from './nightly-texts.ts';
 import type { BackupOptions } from './options.ts';
 import { isBucket, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
+import { openerOf } from './target-path.ts';
 
 const agentVariables = ['BELLWETHER_TOKEN', 'BELLWETHER_URL', 'BELLWETHER_HTTP_PORT'];
 
@@ -180,13 +180,14 @@ export async function installSchedule(
   refuseRootJob(machine);
   const read = Object.values(files).filter((file) => file !== undefined);
   const user = machine.withoutRoot ? null : await userOf(program, read);
-  return withTarget(options, io, ({ target, passphrase }) =>
+  return withTarget(options, io, (opened) =>
     withAgentClient(options, io, async (client) => {
+      const { target } = opened;
       const variables = variablesFor(target, io);
       await refuseOwnBucket(client, target, io);
-      const clusterId = (await client.getStatus()).cluster.id;
       for (const name of only ?? []) await client.getName({ name });
-      await openOrInitRepository(target, { passphrase, clusterId });
+      const open = await openerOf(client, opened, options, io);
+      await open();
       const folders = isBucket(target) ? [] : [target.shown];
       for (const folder of folders) await prepareFolder(folder, user);
       const { '--key-file': keyFile, ...ofAgent } = files;

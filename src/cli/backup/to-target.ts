@@ -5,13 +5,7 @@
 
 import { readHistory } from '../../backup/history.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
-import {
-  idOfTarget,
-  openOrInitRepository,
-  openRepository,
-  type Repository,
-  reopenRepository,
-} from '../../backup/repository.ts';
+import { idOfTarget, openRepository, type Repository } from '../../backup/repository.ts';
 import { rangeOfAll } from '../../backup/saved-states.ts';
 import { isDamage, shortfallsOf } from '../../backup/shortfalls.ts';
 import { isComplete } from '../../backup/snapshots.ts';
@@ -27,6 +21,7 @@ import { withClusterSource } from './cluster-source.ts';
 import type { BackupOptions } from './options.ts';
 import { damageText, recordCondition } from './target-contents.ts';
 import { lackOf, type Opened, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
+import { openerOf } from './target-path.ts';
 
 const pinsShownMax = 10;
 
@@ -182,17 +177,10 @@ export function backUpToTarget(options: BackupOptions, io: Io): Promise<CommandO
   const only = onlyNamesOf(options);
   return withTarget(options, io, (opened) =>
     withAgentClient(options, io, async (client) => {
-      const { target, passphrase } = opened;
+      const { target } = opened;
       await refuseOwnBucket(client, target, io);
-      const clusterId = (await client.getStatus()).cluster.id;
-      const opener = options.existing ? reopenRepository : openOrInitRepository;
-      const run: Run = {
-        ...opened,
-        client,
-        io,
-        only,
-        open: () => opener(target, { passphrase, clusterId }),
-      };
+      const open = await openerOf(client, opened, options, io);
+      const run: Run = { ...opened, client, io, only, open };
       const first = await sendAndRecord(run, options.newGeneration === true);
       return outcomeOf(target.shown, first.space.isRenewalDue ? await renew(run, first) : first);
     }),

@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { present } from '../../base/assert.ts';
 import { runBackup } from '../backup/backup-forms.ts';
 import { restore } from '../backup/file-backup.ts';
@@ -74,7 +74,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       bytesPerSecond,
     )
     .option('--new-generation', 'with --to: send everything again')
-    .option('--existing', 'with --to: fail if the target is empty or unmounted')
+    .option('--existing', 'with --to: never begin a new target')
     .option('--at <time>', 'for `schedule`: local time (default: 02:20)')
     .option('--remove', 'for `schedule`: end the job and backup-stale')
     .option(
@@ -83,8 +83,13 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       durationMsOrNever,
     )
     .option('--dry-run', 'for `prune`: delete nothing')
-    .option('--yes', "for `prune`: delete a name's last snapshot, or a generation in progress")
-    .option('--with-blocks', 'for a file: include the blocks of all pins, and fetch missing ones')
+    .option(
+      '--yes',
+      "for `prune`: delete a name's last snapshot, or a generation in progress; " +
+        'with --to: begin a new target where one has vanished',
+    )
+    .option('--catalog-only', 'for a file: leave the content out')
+    .addOption(new Option('--with-blocks').hideHelp())
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',
     )

@@ -2443,6 +2443,8 @@ export interface Operations {
       body: {
         damage?: string | null;
         shortage?: string | null;
+        /** A hash of its path, for `backupPaths` in the status */
+        pathId?: string;
       };
     };
     answer: BackupState;
@@ -2970,6 +2972,8 @@ export interface Status {
   locks?: Lock[];
   /** Absent until a backup to a target is made or scheduled */
   backup?: BackupStatus;
+  /** Hashes of the paths that have had a target */
+  backupPaths?: string[];
 }
 export interface Incident {
   code: string;

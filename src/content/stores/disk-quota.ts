@@ -6,11 +6,10 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
-import { noInodesText } from '../../system/disk-space.ts';
+import { noInodesText, reserveBytesDefault } from '../../system/disk-space.ts';
 import type { EmbeddedOptions } from './options.ts';
 
 const recheckMs = 250;
-const reserveBytesDefault = 256 * 1024 * 1024;
 
 function largestDatabase(dir: string): number {
   const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));

@@ -20,6 +20,9 @@ import { type Route, route } from '../server/route.ts';
 const cid = z.string().max(200);
 const params = z.object({ id: z.string().regex(/^[0-9a-f]{16}$/, 'It takes 16 hex digits') });
 const targetId = z.string().regex(/^[0-9a-f]{32}$/, 'It takes 32 hex digits');
+const pathId = params.shape.id
+  .optional()
+  .describe('A hash of its path, for `backupPaths` in the status');
 const only = z.array(nameField).max(1000).nullable().describe('The names that it is limited to');
 const wantedBlock = z.strictObject({
   cid,
@@ -100,7 +103,7 @@ export function createBackupTargetRoutes(
       summary: 'Records that a target is damaged or short of room; null ends that incident',
       access: 'write',
       params: z.object({ id: targetId }),
-      body: z.strictObject({ damage: condition, shortage: condition }),
+      body: z.strictObject({ damage: condition, shortage: condition, pathId }),
       answers: state,
       handle: ({ params: { id }, body }) =>
         agent.monitoring().backups.setCondition(id, body, timeoutMsDefault).then(stateNow),

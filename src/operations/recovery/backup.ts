@@ -9,12 +9,9 @@ import { rm } from 'node:fs/promises';
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { NodeContent } from '../../content/api.ts';
 import type { Node } from '../../node/node.ts';
-import type { CatalogStore } from '../../store/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
-import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import { version } from '../../system/version.ts';
 
@@ -45,34 +42,15 @@ async function caughtUp(deps: BackupDeps): Promise<boolean> {
   }
 }
 
-async function snapshotOf(node: Pick<Node, 'stores' | 'replica'>) {
+async function snapshotOf(node: Pick<Node, 'stores' | 'replica'>, withPins: boolean) {
   for (let tries = 1; ; tries++) {
-    const snapshot = await node.stores.catalog.snapshot();
+    const snapshot = await node.stores.catalog.snapshot({ withPins });
     const meta = node.replica.snapshotMeta(snapshot.index);
-    if (meta !== null) return { path: snapshot.path, meta };
+    if (meta !== null) return { ...snapshot, meta };
     await rm(snapshot.path, { force: true });
     if (tries === triesMax)
       throw new AgentError('unavailable', 'the log moved on while the catalog was written');
   }
-}
-
-const pageLimit = 500;
-
-/** Every pin of the cluster. */
-export async function pinsInCatalog(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
-  const pins: PinRecord[] = [];
-  const pages = pagesOf(
-    async (after) => (await catalog.query('pins.list', { after, limit: pageLimit })).value,
-  );
-  for await (const page of pages) pins.push(...page.pins);
-  return pins;
-}
-
-async function blocksOf(deps: BackupDeps): Promise<AsyncIterable<Uint8Array>> {
-  const pins = await pinsInCatalog(deps.node().stores.catalog);
-  const content = deps.content();
-  await content.ready();
-  return content.engine.exportCar(pins.map(({ cid }) => cid));
 }
 
 export async function openBackup(
@@ -83,8 +61,9 @@ export async function openBackup(
   const hasLeader = await caughtUp(deps);
   const pinsetLack = hasLeader ? await deps.catchUpPinset() : null;
   const linearizable = hasLeader && (await caughtUp(deps));
-  const blocks = withBlocks ? await blocksOf(deps) : null;
-  const { path, meta } = await snapshotOf(node);
+  const content = withBlocks ? deps.content() : null;
+  await content?.ready();
+  const { path, meta, pins } = await snapshotOf(node, withBlocks);
   const { name, peerId } = node.certificate();
   const header: BackupHeader = {
     format: 'bellwether-backup',
@@ -103,6 +82,7 @@ export async function openBackup(
   };
   async function* whole(): AsyncGenerator<Uint8Array> {
     try {
+      const blocks = content?.engine.exportCar(pins) ?? null;
       yield* encodeBackup({ header, catalog: createReadStream(path), blocks });
     } finally {
       await rm(path, { force: true });

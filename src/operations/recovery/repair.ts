@@ -207,7 +207,7 @@ async function checkCatalog(
       'damaged',
       `${damage}. The log was cut after entry ${log.startIndex()}, so the catalog can't ` +
         'be rebuilt from it alone: take a backup from another member (`bellwether backup ' +
-        'FILE --url URL`) and give it with --from FILE',
+        'FILE --catalog-only --url URL`) and give it with --from FILE',
     );
   await prepareFromBackup(folder, log, from);
   return { damage, done: 'catalog-from-backup' };

@@ -20,7 +20,7 @@ import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { configSchema } from '../../node/config/schema.ts';
 import type { MemberFile } from '../../node/datadir/data-folder.ts';
 import { makeAuthority } from '../../node/trust/bootstrap.ts';
-import { type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
+import { blocksIn, type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
 import { createDisk } from '../../store/disk.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
@@ -157,13 +157,10 @@ export async function readBackup(file: string, passphrase?: Uint8Array): Promise
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   const dir = await makeWorkFolder(file);
   return withTempFiles(dir, async () => {
-    const { extracted, catalog } = await unpack(file, dir);
+    const { extracted, catalog } = await unpack(file, dir, false);
     await secretsIn(extracted, passphrase);
-    const { blocksPath } = extracted;
-    const car =
-      blocksPath === null
-        ? null
-        : await readCar(createReadStream(blocksPath), async () => undefined);
+    // A second copy of the blocks might not fit beside the file.
+    const car = extracted.end.blocks && (await readCar(blocksIn(file), async () => undefined));
     const facts = backupInfoOf(extracted, catalog, car);
     return { facts, whole: car?.roots ?? [], missing: car && missingIn(catalog, car) };
   });

@@ -6,6 +6,7 @@
 import type { EpochId, LogIndex, Ms } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import type { PublicRoots } from '../../catalog/public.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { RestoreFixup } from '../../catalog/restore-fixup.ts';
 import { beginLog, type Legacy } from '../../consensus/new-log.ts';
 import type { CatalogStore } from '../../store/api.ts';
@@ -15,8 +16,16 @@ import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
-import { pinsInCatalog } from './backup.ts';
 import { neededSeedOf } from './s3-keys.ts';
+
+async function pinsInCatalog(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
+  const pins: PinRecord[] = [];
+  const pages = pagesOf(
+    async (after) => (await catalog.query('pins.list', { after, limit: 500 })).value,
+  );
+  for await (const page of pages) pins.push(...page.pins);
+  return pins;
+}
 
 export interface Origin {
   readonly clusterId: string;

@@ -218,4 +218,5 @@ export const Status = z.object({
   backup: BackupStatus.optional().describe(
     'Absent until a backup to a target is made or scheduled',
   ),
+  backupPaths: z.array(text).optional().describe('Hashes of the paths that have had a target'),
 });

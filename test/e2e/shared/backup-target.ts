@@ -2,6 +2,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { expect } from 'vitest';
+import { openOrInitRepository } from '../../../src/backup/repository.ts';
+import { openTarget } from '../../../src/backup/targets/open-target.ts';
 import { type Cluster, until } from '../cluster.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
 
@@ -42,11 +44,12 @@ export function flipByte(file: string, offset: number): void {
   writeFileSync(file, bytes);
 }
 
+let folders = 0;
+
 export function commandsOn(cluster: Cluster, more: Readonly<Record<string, string>> = {}) {
   const keyFile = join(cluster.dir, 'backup.key');
   writeFileSync(keyFile, `${passphrase}\n`, { mode: 0o600 });
-  let count = 0;
-  const newFolder = (): string => join(cluster.dir, `folder-${++count}`);
+  const newFolder = (): string => join(cluster.dir, `folder-${++folders}`);
 
   function run(node: string, ...words: string[]): Promise<Ended> {
     const needsKey = /^(backup|restore)$/.test(words[0] ?? '') && !words.includes('--key-file');
@@ -70,6 +73,15 @@ export function commandsOn(cluster: Cluster, more: Readonly<Record<string, strin
     cli,
     json: async <T>(node: string, ...words: string[]): Promise<T> =>
       jsonOf<T>(await cli(node, ...words, '--json')),
+    /** Makes a target with a cheap key, which saves each command half a second. */
+    async beginTarget(node: string, folder = newFolder()): Promise<string> {
+      await openOrInitRepository(await openTarget(folder, {}), {
+        passphrase: Buffer.from(passphrase),
+        clusterId: String((await cluster.status(node))?.cluster.id),
+        workFactor: 2,
+      });
+      return folder;
+    },
     /** Starts a node that leads alone. */
     async startAlone(node: string): Promise<void> {
       cluster.start(node);

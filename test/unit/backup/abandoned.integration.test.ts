@@ -108,8 +108,9 @@ test('an abandoned snapshot stays while it is the only whole one', async () => {
   const { fake, stale } = await afterForcedEpoch();
   await fake.setName('live', { x: fake.file(2) });
   await fake.backUp({ only: ['live'], isNewGeneration: true });
-  expect(await fake.json('backup', 'prune', '--yes')).toMatchObject({
-    exit: 4,
-    detail: expect.stringContaining(`${stale} stays`),
+  await fake.backUp({ only: ['live'] });
+  expect(await fake.json('backup', 'prune', '--keep-for', '1h', '--yes')).toMatchObject({
+    generations: [],
+    kept: expect.arrayContaining([expect.stringContaining(`${stale} stays`)]),
   });
 });

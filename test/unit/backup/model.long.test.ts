@@ -87,7 +87,7 @@ async function createModel(seed: number) {
       'backup',
       'prune',
       '--yes',
-      ...pick([[], ['--keep-for', '1d'], ['--keep-for', '3d']]),
+      ...pick([[], ['--keep-for', '1h'], ['--keep-for', '1d'], ['--keep-for', '3d']]),
     );
     expect([0, 4], err).toContain(exit);
     expect(leftOf(packs.left())).toEqual(before);

@@ -23,6 +23,7 @@ import {
 } from './fake-cluster.ts';
 
 const pruned = (fake: Fake, ...flags: string[]) => fake.json('backup', 'prune', ...flags);
+const stays = (text: string) => ({ generations: [], kept: [expect.stringContaining(text)] });
 const refusal = (text: string) => ({ exit: 4, detail: expect.stringContaining(text) });
 
 async function nights(
@@ -75,6 +76,21 @@ test('a single generation is left alone, even if it is unfinished or incomplete'
   expect(await pruned(fake)).toMatchObject(nothing);
 });
 
+test('without --keep-for no snapshot goes, not even that of an older generation', async () => {
+  const fake = await fakeCluster();
+  const deleted = fake.leaf(1);
+  fake.pin(deleted);
+  await fake.backUp();
+  fake.unpin(deleted);
+  await fake.backUp({ isNewGeneration: true });
+  const before = filesBelow(fake.folder);
+  expect(await fake.cli('backup', 'prune', '--yes')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('--keep-for'),
+  });
+  expect(filesBelow(fake.folder)).toEqual(before);
+});
+
 test('older generations go only when the newest is complete and intact', async () => {
   const fake = await fakeCluster();
   const old = fake.leaf(1);
@@ -84,16 +100,16 @@ test('older generations go only when the newest is complete and intact', async (
   fake.unpin(old);
   fake.blocks.clear();
   await fake.backUp({ isNewGeneration: true });
-  expect(await pruned(fake)).toMatchObject(refusal('no complete snapshot'));
+  expect(await pruned(fake, '--keep-for', '1h')).toMatchObject(stays('no complete snapshot'));
 
   fake.leaf(2);
   await fake.backUp();
   flipByte(packsOf(fake, 2)[0] ?? '', 5000);
-  expect(await pruned(fake)).toMatchObject(refusal('is damaged'));
+  expect(await pruned(fake, '--keep-for', '36h')).toMatchObject(stays('is damaged'));
 
   await fake.backUp();
   const remove = vi.spyOn(fake.target, 'remove');
-  expect(await (await planned(fake))()).toEqual({ isOnlyHidden: false });
+  expect(await (await planned(fake, 2.5 * dayMs))()).toEqual({ isOnlyHidden: false });
   // An interrupted run must leave no snapshot without its blocks, and no file without its key.
   const kinds = remove.mock.calls.map(([path]) => path.replace(/\/[\w-]+\.(\w+)\.age$/, ' $1'));
   const ofSnapshot = ['list', 'json', 'backup', 'spare', 'pruned'].map(
@@ -139,13 +155,18 @@ test('it shows what would go, asks for a name, and leaves foreign files', async 
   await fake.backUp({ isNewGeneration: true });
   writeFileSync(join(fake.folder, 'g1/packs/holiday.jpg'), '');
   const before = filesBelow(fake.folder);
-  expect((await fake.cli('backup', 'prune', '--dry-run')).out).toMatch(
+  expect((await fake.cli('backup', 'prune', '--keep-for', '1h', '--dry-run')).out).toMatch(
     new RegExp(`^to delete: snapshot ${id}.*\nto delete: generation 1.*\n@gone will be .*\nwould`),
   );
-  expect(await pruned(fake)).toMatchObject(refusal('@gone will be in no snapshot'));
+  expect(await pruned(fake, '--keep-for', '1h')).toMatchObject(
+    refusal('@gone will be in no snapshot'),
+  );
   expect(await pruned(fake, '--keep-for', '1d', '--yes')).toMatchObject({ exit: 0, bytes: 0 });
   expect(filesBelow(fake.folder)).toEqual(before);
-  expect(await pruned(fake, '--yes')).toMatchObject({ generations: [1], namesLost: ['gone'] });
+  expect(await pruned(fake, '--keep-for', '1h', '--yes')).toMatchObject({
+    generations: [1],
+    namesLost: ['gone'],
+  });
   expect(filesBelow(join(fake.folder, 'g1'))).toEqual(['packs/holiday.jpg']);
 });
 
@@ -178,11 +199,12 @@ test('a new generation from a node that lags does not replace the newest snapsho
   const behind = await Array.fromAsync(await fake.source.backupFile());
   fake.line.linearizable = true;
   await fake.backUp();
-  await fake.backUp({
+  const lagging = await fake.backUp({
     isNewGeneration: true,
     from: { ...fake.source, backupFile: async () => Readable.from(behind) },
   });
-  expect(await pruned(fake)).toMatchObject(refusal('it is the newest'));
+  const snapshotIds = [lagging.manifest.id];
+  expect(await pruned(fake, '--keep-for', '1ms')).toMatchObject({ generations: [], snapshotIds });
 });
 
 test('a jump of the clock expires nothing', async () => {
@@ -240,7 +262,7 @@ test('nothing goes while the newest snapshot is damaged, or an unread one may be
   );
   await fake.backUp({ isNewGeneration: true });
   expect(await pruned(fake, '--keep-for', '1h')).toMatchObject({ snapshots: 2, generations: [] });
-  expect(await pruned(fake, '--dry-run')).toMatchObject({ generations: [1] });
+  expect(await pruned(fake)).toMatchObject({ generations: [] });
   await fake.backUp();
   expect(await pruned(fake, '--keep-for', '1h')).toMatchObject({ generations: [1] });
 });
@@ -275,7 +297,7 @@ test('an unfinished generation takes no snapshot, and is given up unless it has 
   await fake.backUp({ isNewGeneration: true });
   await expect(tooLate()).rejects.toThrow('another command');
   vi.spyOn(fake.target, 'remove').mockResolvedValue({ isOnlyHidden: true });
-  expect(await (await planned(fake))()).toEqual({ isOnlyHidden: true });
+  expect(await (await planned(fake, 1))()).toEqual({ isOnlyHidden: true });
 });
 
 test('a generation that may be in progress goes only if that is confirmed, or it rests', async () => {

@@ -616,8 +616,9 @@ test("a backup that lacks some pins' blocks is kept, and its exit code asks for 
   const bytes = await lackingBackup(folder);
   agent.recovery.backup = async () => bytes;
   const file = join(folder, 'cluster.backup');
-  const { code, out, err } = await run(['backup', file, '--with-blocks']);
+  const { code, out, err } = await run(['backup', file]);
   expect([code, err]).toEqual([9, expect.stringContaining('all blocks of 1 pin')]);
+  expect(out).toContain('was read back undamaged, but lacks content');
   expect(out).toContain(`NOT in it: the blocks of 1 pin:\n  ${missingCid}`);
   const verified = await run(['backup', 'verify', file, '--json']);
   expect(verified.code).toBe(0);
