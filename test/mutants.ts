@@ -228,6 +228,9 @@ export const targets: readonly Target[] = [
         'The queue refuses a late edit too. Only the cause in the message may differ.',
     },
   },
+  { file: 'src/catalog/name-undo.ts', tests: ['test/unit/names/undo.test.ts'] },
+  { file: 'src/names/undo-points.ts', tests: ['test/unit/names/undo.test.ts'] },
+  { file: 'src/names/edit/runs.ts', only: /isPoint|undoPoints/, tests: editTests('runs') },
   { file: 'src/names/edit/entry.ts', tests: editTests('entry', 'editor') },
   {
     file: 'src/names/edit/queue.ts',

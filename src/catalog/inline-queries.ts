@@ -53,7 +53,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'names.busy',
   'names.stranded',
   'names.withIpns',
-  'names.withSurplus',
+  'names.due',
   'uploads.ended',
   'addedNames.orphaned',
   'allocations.forPeer',

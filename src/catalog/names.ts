@@ -37,7 +37,11 @@ export interface NameVersion {
   readonly edit?: 'last' | 'step' | 'passed';
   /** Set if those edits have deleted S3 objects. */
   readonly isDeletion?: true;
-  /** When an edit followed it. The state which that edit made may be gone by now. */
+  /** Set if those edits have done nothing but remove paths, and the name keeps undo points. */
+  readonly onlyRemoves?: true;
+  /** Set if the next change removed a path: it is an undo point (name-undo.ts). */
+  readonly precedesRemoval?: true;
+  /** When an edit or a removal followed it. The state which that made may be gone by now. */
   readonly replacedAtMs?: Ms;
   /** Set if a rollback has brought back content that edits made. */
   readonly restoresEdits?: true;
@@ -126,6 +130,8 @@ export interface NameSettings {
   /** A version goes this long after it was replaced, even if `keep` would leave it. */
   readonly keepForMs?: Ms | null;
   readonly bucketPolicy?: BucketPolicy;
+  /** Set if S3 made the name, in release 0.8 or later. */
+  readonly isBucket?: true;
   /**
    * The fence of the leases when the name was made. It separates its states from those of removed
    * names of the same text. Missing if release 0.6 or an earlier one made the name.
@@ -288,20 +294,9 @@ export const namesCount = defineQuery(
   (db) => indexKeys(db, { ...nameRows.range, limit: namesMax }).keys.length,
 );
 
-/** The names with versions that are to go. With `dueAtMs`, only those with some due by then. */
-export const namesWithSurplus = defineQuery(
-  z.object({ dueAtMs: z.number().optional() }),
-  (db, { dueAtMs }) => {
-    const names = indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(
-      surplusRows.idOf,
-    );
-    if (dueAtMs === undefined) return names;
-    return names.filter((name) => {
-      const record = namesGet(db, { name });
-      if (record === null) return false;
-      return hasTooMany(record) || unexpiredCount(record, dueAtMs) < record.versions.length;
-    });
-  },
+/** The names with versions that are to go, now or by age. */
+export const namesWithSurplus = defineQuery(z.object({}), (db) =>
+  indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(surplusRows.idOf),
 );
 
 /** How far search is with the text of a pin. */
@@ -359,7 +354,7 @@ export function unexpiredCount({ versions, settings }: NameRecord, wallMs: Ms): 
 }
 
 /** Whether it has versions that go regardless of their age. */
-export function hasTooMany(value: NameValue): boolean {
+function hasTooMany(value: NameValue): boolean {
   const count = (kind: NewVersion['edit']): number =>
     value.versions.filter(({ edit }) => edit === kind).length;
   return (

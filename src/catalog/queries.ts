@@ -11,6 +11,7 @@ import { clusterPinsChanged, clusterPinsGet, clusterPinsList } from './cluster-p
 import { drainSeals } from './drain-seals.ts';
 import { pinsFetchPermit } from './fetch-permit.ts';
 import { holdsGet } from './holds.ts';
+import { namesDue } from './name-undo.ts';
 import {
   namesCount,
   namesDomainRows,
@@ -20,7 +21,6 @@ import {
   namesList,
   namesSearched,
   namesWithIpns,
-  namesWithSurplus,
 } from './names.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicByCid, publicHas, publicList, publicSiteByCid } from './public.ts';
@@ -127,7 +127,7 @@ const table = {
   'names.list': namesList,
   'names.count': namesCount,
   'names.withIpns': namesWithIpns,
-  'names.withSurplus': namesWithSurplus,
+  'names.due': namesDue,
   'names.indexing': namesIndexing,
   'names.searched': namesSearched,
   'names.heldBack': namesHeldBack,

@@ -1,6 +1,7 @@
 /** Finds the names whose old versions pile up. Such a name ends by refusing every write. */
 import { z } from 'zod';
 import type { Ms } from '../base/brand.ts';
+import { undoPointsOf } from './name-undo.ts';
 import { keptCount, type NameRecord, namesGet, namesWithSurplus } from './names.ts';
 import { defineQuery } from './query.ts';
 
@@ -9,7 +10,9 @@ const surplusMin = 10;
 const overdueMs: Ms = 15 * 60_000;
 
 function isHeldBack(record: NameRecord, wallMs: Ms): boolean {
-  const surplus = record.versions.length - keptCount(record);
+  const points = undoPointsOf(record.versions, record.settings, wallMs);
+  const beyond = record.versions.slice(keptCount(record));
+  const surplus = beyond.filter(({ version }) => !points.has(version)).length;
   // This version pushed the oldest one out.
   const first = record.versions[surplus - 1];
   return surplus >= surplusMin && first !== undefined && wallMs - first.atMs >= overdueMs;

@@ -30,7 +30,7 @@ export const waitOption = (): Option =>
 export const keepOption = (): Option =>
   new Option(
     '--keep <count>',
-    'versions that stay pinned, up to 50 (default for a new name: 10)',
+    'versions that stay pinned, up to 50 (default: 10, and for a day those before a removal)',
   ).argParser(parseWholeNumber);
 
 export interface RuleFields {

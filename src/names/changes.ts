@@ -5,6 +5,7 @@ import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { fenceOfAll } from '../catalog/edit-rows.ts';
 import { belongsToHolders } from '../catalog/holds.ts';
+import { undoPointsOf } from '../catalog/name-undo.ts';
 import { noName } from '../catalog/name-versions.ts';
 import {
   type Follow,
@@ -219,8 +220,12 @@ async function planMove(
   if (isSameCid)
     return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
   if (old === null) await checkNewName(deps);
-  else if (old.versions.length >= versionsMax.unverified)
-    checkVersionCount(name, old.versions.length, supersedes(await pinNow(deps, cid)));
+  else {
+    const points = undoPointsOf(old.versions, settings, Number.NEGATIVE_INFINITY);
+    const count = old.versions.length - points.size;
+    if (count >= versionsMax.unverified)
+      checkVersionCount(name, count, supersedes(await pinNow(deps, cid)));
+  }
   return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
 }
 

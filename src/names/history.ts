@@ -49,6 +49,16 @@ export async function historyAt(
   throw new AgentError('not-found', `no version that @${record.name} keeps has ${path}`);
 }
 
+/** Opens versions for one comparison, which shares its thread and ends with the signal. */
+export function treesOf(deps: NameDeps, signal: AbortSignal): (cid: CidText) => Tree {
+  const pace = createPace(signal);
+  return (text) => {
+    const root = parseCid(text, 'cid');
+    const load = blockLoader(deps, root);
+    return { root, load: (cid) => pace().then(() => load(cid)) };
+  };
+}
+
 export interface DiffRange {
   /** By default the version before `to`. */
   readonly from?: LogIndex | undefined;
@@ -79,12 +89,7 @@ export async function diffOf(
   const from = range.from ?? versionBefore(record, to);
   const fromCid = await cidOfVersion(deps, record, from);
   const { differences } = await import('../content/formats/tree-diff.ts');
-  const pace = createPace(signal);
-  function treeOf(text: CidText): Tree {
-    const root = parseCid(text, 'cid');
-    const load = blockLoader(deps, root);
-    return { root, load: (cid) => pace().then(() => load(cid)) };
-  }
+  const treeOf = treesOf(deps, signal);
   const diff = { from, to, changes: [] as Difference[] };
   for await (const change of differences(treeOf(fromCid), treeOf(toCid))) {
     if (diff.changes.length === range.limit) return { ...diff, truncated: true };

@@ -1,14 +1,9 @@
 /** The leader's round that releases the old versions of names, once a later one is verified. */
 
-import type { Ms } from '../base/brand.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
-import {
-  hasTooMany,
-  keptCount,
-  type NameRecord,
-  type NameVersion,
-  unexpiredCount,
-} from '../catalog/names.ts';
+import { keptAfter, unmarkedOf, withMarks } from '../catalog/name-undo.ts';
+import { keptCount, type NameRecord, type NameVersion, unexpiredCount } from '../catalog/names.ts';
 import { cutOff } from '../catalog/stranded-states.ts';
 import { commit } from '../node/replica/commit.ts';
 import { localRead, plainWrite } from '../pins/api.ts';
@@ -23,6 +18,7 @@ import { planVersionRelease } from './changes.ts';
 import { planCompaction, type VersionCopies, versionsInUse } from './edit/runs.ts';
 import { versionsNeeded } from './rules.ts';
 import { versionsHeldForSurvivors } from './survivors.ts';
+import { fullPeersOf, removalsAmong, undoPointsWithRoom } from './undo-points.ts';
 
 /** The longest time that an old version stays for the sake of search. */
 const indexingMsMax: Ms = 5 * 60_000;
@@ -40,30 +36,38 @@ async function countForSearch(deps: NameDeps, { versions }: NameRecord): Promise
   return deps.reachedWallMs() - successor.atMs < indexingMsMax ? indexed + 1 : 0;
 }
 
-const countByAge = (deps: NameDeps, record: NameRecord): number =>
-  unexpiredCount(record, deletionWallMs(deps));
-
 /** The name's own settings ask for this, so the guard against mass removals ignores it. */
 async function releaseSurplus(
   deps: NameDeps,
   record: NameRecord,
   current: ShownPin | null,
+  full: ReadonlySet<PeerId>,
 ): Promise<void> {
   const { versions } = record;
-  const wanted = Math.min(keptCount(record), countByAge(deps, record));
+  const wanted = Math.min(keptCount(record), unexpiredCount(record, deletionWallMs(deps)));
   const keep = Math.max(wanted, await countForSearch(deps, record));
   const surplus = await Promise.all(versions.slice(keep).map(({ cid }) => pinNow(deps, cid)));
   const unneeded = versions.slice(versionsNeeded(keep, current, surplus));
   const gone = new Set(unneeded.map(({ version }) => version));
+  const points = await undoPointsWithRoom(deps, record, full);
+  if (gone.isSubsetOf(points)) return;
+  // The undo points are among those asked for, so that the move after a needed one stays too.
   for (const version of await versionsHeldForSurvivors(deps, record, gone)) gone.delete(version);
-  if (gone.size === 0) return;
+  if (gone.isSubsetOf(points)) return;
+  const unmarked = unmarkedOf(record, deletionWallMs(deps));
+  const removals = await removalsAmong(
+    deps,
+    unmarked.filter(({ version }) => gone.has(version.version)),
+  );
   await changeVersions(deps, record, async (now) => {
     const { keep: count, keepForMs } = record.settings;
     if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
-    const kept = now.versions.filter(({ version }) => !gone.has(version));
+    const marked = withMarks(now.versions, removals);
+    const saved = await undoPointsWithRoom(deps, { ...now, versions: marked }, full);
+    const kept = keptAfter(marked, gone, saved);
     const { value: stranded } = await deps.query('names.stranded', { name: now.name }, localRead);
     const states = stranded.map(({ state }) => state);
-    const released = now.versions.filter(({ version }) => gone.has(version));
+    const released = marked.filter(({ version }) => gone.has(version) && !saved.has(version));
     const commands = await planVersionRelease(deps, now, { kept, confirmMany: true });
     return [...commands, ...cutOff(states, released)];
   });
@@ -78,7 +82,11 @@ async function versionCopiesOf(
 }
 
 /** Releases the intermediate states of edits. The guard against mass removals ignores them. */
-async function compact(deps: NameDeps, record: NameRecord): Promise<void> {
+async function compact(
+  deps: NameDeps,
+  record: NameRecord,
+  full: ReadonlySet<PeerId>,
+): Promise<void> {
   const verifiedUpTo = record.versions[0].version;
   const inUse = versionsInUse(
     await Promise.all(record.versions.map((one) => versionCopiesOf(deps, one))),
@@ -86,7 +94,8 @@ async function compact(deps: NameDeps, record: NameRecord): Promise<void> {
   await changeVersions(deps, record, async (now) => {
     const cids = now.versions.map(({ cid }) => cid);
     const { value: states } = await deps.query('names.indexing', { cids }, localRead);
-    const plan = planCompaction(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none');
+    const points = await undoPointsWithRoom(deps, now, full);
+    const plan = planCompaction(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none', points);
     const [newest, ...older] = now.versions;
     const left = older.filter(
       ({ version }) => version >= verifiedUpTo || inUse.has(version) || !plan.released.has(version),
@@ -120,15 +129,16 @@ async function changeVersions(
 
 export async function releaseOldVersions(deps: NameDeps): Promise<void> {
   if (!deps.leader().acting) return;
-  const due = await deps.query('names.withSurplus', { dueAtMs: Date.now() }, localRead);
-  for (const name of due.value) {
+  const wallMs = deletionWallMs(deps);
+  const { due, withUndoPoints } = (await deps.query('names.due', { wallMs }, localRead)).value;
+  const full = withUndoPoints.length > 0 ? await fullPeersOf(deps) : new Set<PeerId>();
+  for (const name of new Set([...due, ...(full.size > 0 ? withUndoPoints : [])])) {
     if (!(await mayRelease(deps))) return;
     const { value: record } = await deps.query('names.get', { name }, localRead);
     if (record === null) continue;
-    if (!hasTooMany(record) && countByAge(deps, record) === record.versions.length) continue;
     const current = await pinNow(deps, record.versions[0].cid);
     if (!supersedes(current)) continue;
-    if (record.versions.some(({ edit }) => edit !== undefined)) await compact(deps, record);
-    await releaseSurplus(deps, record, current);
+    if (record.versions.some(({ edit }) => edit !== undefined)) await compact(deps, record, full);
+    await releaseSurplus(deps, record, current, full);
   }
 }

@@ -109,7 +109,9 @@ async function set(context: Context): Promise<void> {
     await warnOfTooFewNodes(context, min);
   }
   const placed = Object.values(copies).some((one) => one !== undefined) ? copiesText(done) : '';
-  const kept = context.io.screen && keep ? `it keeps ${plural(keep, 'version')}\n` : '';
+  const undo =
+    done.undoMs === 0 ? 'a removed file goes with those, and does not stay for a day\n' : '';
+  const kept = context.io.screen && keep ? `it keeps ${plural(keep, 'version')}\n${undo}` : '';
   print(done, () => movedText(context, done) + kept + placed + limitsText(done));
 }
 

@@ -27,12 +27,13 @@ export interface Tree {
 
 /**
  * Yields the differences in the order of their names, depth first. A folder with other attributes
- * is changed only if nothing in it differs, because a change in it also changes its time.
+ * is changed only if nothing in it differs, because a change in it also changes its time. A folder
+ * that a file has replaced is changed too, unless `removesReplacedFolders`.
  */
 export function differences(
   from: Tree,
   to: Tree,
-  { ignoresFolderAttributes = false } = {},
+  { ignoresFolderAttributes = false, removesReplacedFolders = false } = {},
 ): AsyncGenerator<Difference> {
   let entries = 0;
   const tooLarge = (why: string): AgentError =>
@@ -62,7 +63,8 @@ export function differences(
     const oldFolder = await folderAt(old, from);
     const newFolder = oldFolder && (await folderAt(now, to));
     if (oldFolder === null || newFolder === null) {
-      yield { path: names.join('/'), change: 'changed' };
+      const isRemoved = removesReplacedFolders && oldFolder !== null;
+      yield { path: names.join('/'), change: isRemoved ? 'removed' : 'changed' };
       return;
     }
     const before = new Map<string, CID>();

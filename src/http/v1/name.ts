@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
+import { undoMsOf } from '../../catalog/name-undo.ts';
 import { noName } from '../../catalog/name-versions.ts';
 import {
   domainsOf,
@@ -75,8 +76,9 @@ export function createNameRoutes(
     const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
     const site = { domain, domains: domainsOf(settings), listing, previousFilesMs, url };
     const { keepForMs = null, quotaBytes = null } = settings;
+    const undoMs = undoMsOf(settings);
     const copies = settings.copies ? { ...settings.copies, on: [...settings.copies.on] } : null;
-    return { ...key, public: isPublic, ...site, keep, keepForMs, quotaBytes, copies };
+    return { ...key, public: isPublic, ...site, keep, keepForMs, undoMs, quotaBytes, copies };
   }
 
   function trafficOf(name: string): Sent<'FreshName'>['traffic'] {

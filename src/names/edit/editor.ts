@@ -315,6 +315,7 @@ export function createEditor(
       allocation: allocationOf(cid, copies, replicator),
       hasLoss: tree.hasLoss,
       hasRemoval,
+      onlyRemoves: types.every((type) => type === 'remove' || type === 'delete'),
       isDeletion,
       isNewBucket: round.accepted.some(({ edit }) => edit.bucket === 'new'),
     };

@@ -4,8 +4,10 @@
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { holdTemporary, release } from '../../catalog/holds.ts';
+import { undoMsOf, undoPointsOf } from '../../catalog/name-undo.ts';
 import {
   type NamePolicy,
+  type NameSettings,
   type NameVersion,
   type NewVersion,
   settingsDefault,
@@ -20,7 +22,11 @@ import { checkNameCount, checkVersionCount, holdCommands } from './rules.ts';
 import { beforeEdit, planCompaction } from './runs.ts';
 
 /** S3 clients expect the space of what they overwrite or delete to come back. */
-const bucketSettings = { ...settingsDefault, keepForMs: 30 * 86_400_000 };
+const bucketSettings: NameSettings = {
+  ...settingsDefault,
+  keepForMs: 30 * 86_400_000,
+  isBucket: true,
+};
 
 /** A state that enough holders have stored. */
 export interface NewState {
@@ -36,6 +42,8 @@ export interface NewState {
   readonly hasLoss: boolean;
   /** Whether a path is gone. The previous version must not serve its file in that case. */
   readonly hasRemoval: boolean;
+  /** Whether the edits have done nothing else. */
+  readonly onlyRemoves?: boolean;
   /** Whether the edits have deleted S3 objects. */
   readonly isDeletion?: boolean;
   readonly isNewBucket?: boolean;
@@ -68,7 +76,14 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
   const { record, holds, indexing } = rows;
   const { wallMs, isSearchEnabled, inUse } = context;
   if (record === null) checkNameCount(rows.names);
-  const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, isDeletion, wallMs });
+  const first = {
+    ...(state.isNewBucket ? bucketSettings : settingsDefault),
+    sinceIndex: rows.fence,
+  };
+  const settings = { ...(record?.settings ?? first), copies: policy };
+  const needsUndo = hasLoss && state.hasRemoval && undoMsOf(settings) > 0;
+  const next = { hasLoss, isDeletion, needsUndo, wallMs };
+  const older = record === null ? [] : beforeEdit(record.versions, next);
   // Buckets, and names that were synced without indexing, are indexed only on request.
   const isIndexed = record === null ? !state.isNewBucket : indexing.some((one) => one !== 'none');
   const wantsIndex = isSearchEnabled && isIndexed;
@@ -80,6 +95,7 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
     cid,
     edit: 'last',
     ...(isDeletion && { isDeletion }),
+    ...(needsUndo && state.onlyRemoves && { onlyRemoves: true }),
     ...(servesPreviousFiles && !state.hasRemoval && { keepsPreviousFiles: true }),
   };
   const indexingOf = (wanted: CidText) => {
@@ -92,6 +108,8 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
       ...older,
     ],
     indexingOf,
+    // Only the leader lets them expire, since it knows the voters' clocks.
+    undoPointsOf(older, settings, Number.NEGATIVE_INFINITY),
   );
   const isRetained = (one: NameVersion): boolean =>
     !released.has(one.version) || inUse.has(one.cid) || !holds.some((held) => held.cid === one.cid);
@@ -102,11 +120,6 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
   checkVersionCount(name, versions.length - 1, true);
   const kept = new Set(versions.map((one) => one.cid));
   const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));
-  const first = {
-    ...(state.isNewBucket ? bucketSettings : settingsDefault),
-    sinceIndex: rows.fence,
-  };
-  const settings = { ...(record?.settings ?? first), copies: policy };
   return [
     ...writeName(name, record, { versions, settings }),
     ...pinCommands(state, rows),

@@ -2,8 +2,9 @@
  * How edits appear in a name's history. Each state that a batch of edits commits is a version. When
  * the next edit follows soon, that state is marked `passed`: the history hides it, and it is soon
  * released. So a run of edits leaves one entry. A few states before an overwrite or removal (a
- * *loss*) are kept as undo points, marked `step`. Neither kind counts towards `keep`, so a busy
- * program evicts no older version.
+ * *loss*) are kept, marked `step`. Neither kind counts towards `keep`, so a busy
+ * program evicts no older version. The step before a removal stays for a day
+ * (catalog/name-undo.ts).
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { type Indexing, type NameVersion, stepsMax } from '../../catalog/names.ts';
@@ -19,22 +20,30 @@ interface NextEdit {
   readonly hasLoss: boolean;
   /** An unbroken series of S3 deletes has one step, so a rollback undoes all of it. */
   readonly isDeletion?: boolean;
+  /** Whether it removes a path of a name that keeps undo points. */
+  readonly needsUndo?: boolean;
   readonly wallMs: Ms;
 }
 
 /** The versions as they are once another edit follows the newest. */
 export function beforeEdit(
   [{ awaitsIndexing: _, ...current }, ...older]: Versions,
-  { hasLoss, isDeletion, wallMs }: NextEdit,
+  { hasLoss, isDeletion, needsUndo, wallMs }: NextEdit,
 ): Versions {
-  const newest = { ...current, replacedAtMs: wallMs };
-  const pauseMs = wallMs - newest.atMs;
+  const pauseMs = wallMs - current.atMs;
+  // The undo point before a quick series of removals has all that they remove.
+  const isPoint = needsUndo && !(current.onlyRemoves && pauseMs < stepPauseMs);
+  const newest: NameVersion = {
+    ...current,
+    ...(isPoint && { precedesRemoval: true }),
+    replacedAtMs: wallMs,
+  };
   // What a name began with, such as an uploaded folder, must outlast the steps that follow it.
   const isOriginal = hasLoss && older.length === 0;
   if (newest.edit === undefined || pauseMs >= runPauseMs || isOriginal) return [newest, ...older];
   const hasStep = older.find(({ edit }) => edit !== 'passed')?.edit === 'step';
   const isStep = isDeletion ? !newest.isDeletion : hasLoss && (pauseMs >= stepPauseMs || !hasStep);
-  return [{ ...newest, edit: isStep ? 'step' : 'passed' }, ...older];
+  return [{ ...newest, edit: isStep || isPoint ? 'step' : 'passed' }, ...older];
 }
 
 /** A version with its copies on the holders that answer. */
@@ -76,6 +85,7 @@ export interface Compaction {
 export function planCompaction(
   versions: Versions,
   indexingOf: (cid: CidText) => Indexing,
+  undoPoints: ReadonlySet<LogIndex>,
 ): Compaction {
   const [newest] = versions;
   const passed = versions.filter(({ edit }) => edit === 'passed');
@@ -87,7 +97,9 @@ export function planCompaction(
   const needless = passed.filter((one) => one !== searched && !waiting.includes(one));
   const oldSteps = versions.filter(({ edit }) => edit === 'step').slice(stepsMax);
   return {
-    released: new Set([...needless, ...oldSteps].map(({ version }) => version)),
+    released: new Set([...needless, ...oldSteps].map(({ version }) => version)).difference(
+      undoPoints,
+    ),
     indexesNewest: isDue && waiting.length === 0,
   };
 }

@@ -36,6 +36,9 @@ const fields = {
   url,
   keep: int.describe('The number of versions that stay pinned'),
   keepForMs: int.nullable().describe('A version goes this long after it was replaced'),
+  undoMs: int
+    .optional()
+    .describe('The state before a removal stays this long, beside `keep`; 0 if it does not'),
   quotaBytes: int.nullable().describe('The most that its current version and uploads may have'),
   copies: z
     .object({ min: int, max: int, on: texts })

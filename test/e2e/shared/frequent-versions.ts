@@ -1,11 +1,14 @@
-/** A name that moves more often than the guard against mass removals allows, on real agents. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+/** Which versions stay of a name that changes often, on real agents. */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runProgram } from '../../../src/cli/program.ts';
+import { send } from '../requests.ts';
+import { blocksOf, storedBlocks } from '../stored-blocks.ts';
 import { cluster } from './cluster.ts';
 
 const { url, data } = cluster.node('master-1');
+const agent = () => ({ url, token: cluster.token('master-1') });
 const deadline = { timeout: 60_000, interval: 100 };
 
 /** Runs a command in this process, because a hundred starts would take most of the time. */
@@ -39,4 +42,44 @@ test('120 syncs leave the last ten versions, and a removal needs no confirmation
   const oldest = await fetch(`${url}/v1/content/${cids[110]}/a.txt`);
   expect(await oldest.text()).toBe('x'.repeat(111));
   expect((await json('name', 'rm', 'busy')).unpinned).toEqual(cids.slice(110).reverse());
+});
+
+test('a removal can be undone after more versions and more steps than a name keeps', async () => {
+  const folder = join(cluster.dir, 'undo');
+  mkdirSync(folder);
+  const sync = async (text: string): Promise<string> => {
+    writeFileSync(join(folder, 'notes.txt'), text);
+    return (await json('sync', folder, 'undo')).cid;
+  };
+  const isPinned = async (cid: string) => (await send(agent(), `GET /v1/pins/${cid}`)).ok;
+  writeFileSync(join(folder, 'thesis.txt'), 'five years');
+  const before = new Map([['thesis.txt', await sync('first')]]);
+  rmSync(join(folder, 'thesis.txt'));
+  const needless = await sync('second');
+  for (let count = 0; count < 10; count++) await sync(`saved ${count}`);
+  await expect.poll(() => isPinned(needless), deadline).toBe(false);
+
+  // The dashboard deletes with the same edit.
+  const edit = async (change: object) =>
+    String(
+      (await send(agent(), 'POST /v1/names/undo/files', { body: { changes: [change] } })).json.cid,
+    );
+  let passed = '';
+  for (let count = 0; count < 7; count++) {
+    const path = `file-${count}`;
+    before.set(path, await edit({ type: 'put', path, text: `five years ${count}` }));
+    const cid = await edit({ type: 'remove', path });
+    await edit({ type: 'put', path: 'notes.txt', text: cid });
+    passed = await edit({ type: 'mkdir', path: `folder-${count}` });
+  }
+  await edit({ type: 'mkdir', path: 'last' });
+  await expect.poll(() => isPinned(passed), deadline).toBe(false);
+  await json('gc');
+  const { versions } = await json('name', 'history', 'undo');
+  for (const [path, cid] of before) {
+    expect(versions, path).toContainEqual(expect.objectContaining({ cid }));
+    expect(blocksOf(cid, [storedBlocks(data)]), path).not.toBeNull();
+    expect((await send(agent(), `GET /v1/content/${cid}/${path}`)).text).toContain('five years');
+  }
+  await json('name', 'rm', 'undo');
 });

@@ -279,6 +279,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
         node: { name: 'master-1', peerId: 'peer-1', role },
         members: [{ name: 'master-1', peerId: 'peer-1', role, version: '0.4.0' }],
         departed: [],
+        incidents: [],
         content: { engine: 'embedded' },
         replication: {
           pins: 4,

@@ -155,6 +155,7 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
         <span class="muted">
           the last {name.keep} are kept{name.keepForMs && `, for ${duration(name.keepForMs)}`}
           {'; quick edits count as one'}
+          {name.undoMs ? `; the state before a deletion stays for ${duration(name.undoMs)}` : ''}
           {name.quotaBytes && `; the quota is ${size(name.quotaBytes)}`}
         </span>
       }

@@ -12,7 +12,7 @@ import type {
 } from '../../../src/client/generated/types.ts';
 import { act, prepare, type Question } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
-import { plural } from '../format.ts';
+import { duration, plural } from '../format.ts';
 import { findEntries, findEntry, lastNameOf, parentOf, pathIn, urlBelow } from '../tree.ts';
 import { fileCountOf, type LocalFolder } from './chosen-files.ts';
 import { warningsText } from './publishing.tsx';
@@ -34,12 +34,16 @@ async function edit(
   return warningsText(await send<NameWritten>('POST', url, { changes: [change].flat() }));
 }
 
-const LossNote = ({ name }: { name: Name }): VNode => (
-  <p>
-    {name.keep > 1
-      ? `You can restore it while the history of @${name.name} keeps the earlier version.`
-      : `@${name.name} keeps no earlier versions, so this cannot be undone.`}
-  </p>
+/** Only a removal has an undo point. */
+function lossText({ name, keep, undoMs }: Name, isRemoval: boolean): string {
+  if (keep === 1) return `@${name} keeps no earlier versions, so this cannot be undone.`;
+  if (isRemoval && undoMs)
+    return `You can restore it from the history of @${name} for ${duration(undoMs)}, unless dozens more deletions follow or a disk fills up.`;
+  return `You can restore it from the history of @${name} until five more files are deleted or replaced, or newer versions push it out.`;
+}
+
+const LossNote = ({ name, isRemoval = false }: { name: Name; isRemoval?: boolean }): VNode => (
+  <p>{lossText(name, isRemoval)}</p>
 );
 
 const PublicNote = ({ name }: { name: Name }): VNode | null =>
@@ -94,7 +98,7 @@ export function remove(name: Name, entries: readonly Placed[], then?: () => void
   const body = (
     <>
       {!isOne && <p class="file-name">{listOf(names)}</p>}
-      <LossNote name={name} />
+      <LossNote name={name} isRemoval />
     </>
   );
   const title = `Delete ${what}${hasFolder ? ` and all that is in ${isOne ? 'it' : 'them'}` : ''}?`;

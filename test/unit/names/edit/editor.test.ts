@@ -512,6 +512,21 @@ describe('an edit of S3', () => {
     expect(versionOf(node).isDeletion).toBe(isDeletion);
   });
 
+  test.each([
+    [['remove', 'delete'], true],
+    [['remove', 'mkdir'], undefined],
+  ] as const)('with the changes %j only removes: %s', (types, onlyRemoves) => {
+    const node = startNode();
+    node.answers['tree.apply'] = () => ({
+      ...unchanged(),
+      root: 'sx',
+      hasLoss: true,
+      refusals: [null],
+    });
+    node.take([put('x', { changes: types.map((type) => ({ type, path: 'x' })) })]);
+    expect(versionOf(node).onlyRemoves).toBe(onlyRemoves);
+  });
+
   test('is checked against the quota, including the parts of the other uploads', () => {
     const record = recordOf('s', 5);
     const settings = { ...record.settings, quotaBytes: 100 };

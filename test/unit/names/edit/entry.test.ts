@@ -148,3 +148,16 @@ test('the limits on names and versions apply to edits', () => {
   expect(() => plan([], {}, { names: namesMax })).toThrow('which is the limit');
   expect(() => plan(Array(versionsMax.verified).fill('a synced'))).toThrow('200 versions');
 });
+
+test.each([
+  [{ hasLoss: true, hasRemoval: true, onlyRemoves: true }, 10, [true, true]],
+  [{ hasLoss: true, hasRemoval: true }, 10, [undefined, true]],
+  [{ hasLoss: true, hasRemoval: true, onlyRemoves: true }, 11, [undefined, undefined]],
+  [{ hasLoss: true }, 10, [undefined, undefined]],
+  [{ hasRemoval: true }, 10, [undefined, undefined]],
+])('an edit with %j of a name that keeps %d marks an undo point: %j', (state, keep, marks) => {
+  const record = recordOf('a', 1000);
+  const rows = { record: { ...record, settings: { ...record.settings, keep } } };
+  const [newest, before] = versionsOf(plan(['a last'], {}, rows, state));
+  expect([newest?.onlyRemoves, before?.precedesRemoval]).toEqual(marks);
+});

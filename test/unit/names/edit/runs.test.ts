@@ -56,7 +56,7 @@ test.each([
 ])('%s', (_, letters, states, awaitsIndexing, released, indexesNewest) => {
   const names: Record<string, Indexing> = { '-': 'none', w: 'waiting', d: 'done' };
   const indexingOf = (cid: string) => names[states[Number(cid)] ?? ''] ?? 'none';
-  expect(planCompaction(versionsOf(letters, { awaitsIndexing }), indexingOf)).toEqual({
+  expect(planCompaction(versionsOf(letters, { awaitsIndexing }), indexingOf, new Set())).toEqual({
     released: new Set(released),
     indexesNewest,
   });
@@ -102,3 +102,26 @@ test.each([
   const versions = [{ atMs: wallMs }, { atMs: 1000, replacedAtMs: 2000 }, { atMs: 0 }];
   expect(unexpiredCount({ versions, settings: { keepForMs } } as never, wallMs)).toBe(count);
 });
+
+test('an undo point outlasts the five steps', () => {
+  const { released } = planCompaction(versionsOf('lssssssss'), () => 'none', new Set([7]));
+  expect(released).toEqual(new Set([6, 8]));
+});
+
+test.each([
+  ['lsv', {}, 10, 'step', true],
+  ['lsv', { onlyRemoves: true }, 999, 'passed', undefined],
+  ['lsv', { onlyRemoves: true }, 1000, 'step', true],
+  ['lsv', {}, 300_000, 'last', true],
+  ['v', {}, 10, undefined, true],
+] as const)(
+  '%s with %j before a removal after %d ms: %s, undo point: %s',
+  (letters, newest, wallMs, edit, isPoint) => {
+    const [{ edit: is, precedesRemoval }] = beforeEdit(versionsOf(letters, newest), {
+      hasLoss: true,
+      needsUndo: true,
+      wallMs,
+    });
+    expect([is, precedesRemoval]).toEqual([edit, isPoint]);
+  },
+);
