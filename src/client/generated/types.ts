@@ -3557,6 +3557,8 @@ export interface NameWritten {
   keep: number;
   /** A version goes this long after it was replaced */
   keepForMs: number | null;
+  /** The state before a removal stays this long, beside `keep`; 0 if it does not */
+  undoMs?: number;
   /** The most that its current version and uploads may have */
   quotaBytes: number | null;
   /** The copies and the rule of each new version; null: those of the current pin */
@@ -3602,6 +3604,8 @@ export interface Name {
   keep: number;
   /** A version goes this long after it was replaced */
   keepForMs: number | null;
+  /** The state before a removal stays this long, beside `keep`; 0 if it does not */
+  undoMs?: number;
   /** The most that its current version and uploads may have */
   quotaBytes: number | null;
   /** The copies and the rule of each new version; null: those of the current pin */
