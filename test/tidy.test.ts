@@ -16,7 +16,7 @@ const pureLayers: Record<string, readonly string[]> = {
   wording: ['base', 'wire'],
   consensus: ['base', 'wire', 'wording'],
   catalog: ['base', 'wire', 'consensus'],
-  prediction: ['base', 'wire', 'wording', 'consensus'],
+  prediction: ['base', 'wire', 'wording', 'consensus', 'catalog'],
   'node/trust/rules': ['base', 'wire'],
   'health/rules': ['base', 'wire', 'wording', 'prediction', 'daemons/supervise'],
   'replication/plan': ['base', 'wire', 'wording', 'catalog'],
@@ -43,7 +43,7 @@ const pureLayers: Record<string, readonly string[]> = {
   'locks/rules': ['base', 'wire'],
   'fleet/rules': ['base', 'wire'],
   'fleet/filecoin/rules': ['base', 'wire', 'wording'],
-  'monitoring/rules': ['base', 'wire', 'wording'],
+  'monitoring/rules': ['base', 'wire', 'wording', 'prediction'],
 };
 const pure = Object.keys(pureLayers);
 const belowNode = [

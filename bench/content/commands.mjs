@@ -63,7 +63,7 @@ async function measureSync({ command, env, rounds, count, say }) {
   git('add', '.');
   git('commit', '--quiet', '--message', 'All files');
   const sync = (...more) => command('sync', folder, 'files', '--json', ...more);
-  say(`the first sync took ${Math.round(sync('--min', '1', '--max', '1', '--wait').ms)} ms`);
+  say(`the first sync took ${Math.round(sync('--min', '1', '--max', '1').ms)} ms`);
   const ours = [];
   const peer = [];
   for (let round = 1; round <= rounds; round++) {

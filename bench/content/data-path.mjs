@@ -19,7 +19,7 @@ const clients = 64;
 const retryMs = 100;
 const sum = (list) => list.reduce((total, each) => total + each, 0);
 
-/** `waits`: each add waits for its copies, and is repeated if it is refused. */
+/** `waits`: a refused add is repeated, and programs before 0.8 are told to wait for the copies. */
 function loadsOf(smallCount) {
   const small = { count: smallCount, bytes: 1000, copies: 2, waits: true };
   const large = { count: 1, bytes: 200_000_000, copies: 2, waits: true };

@@ -66,7 +66,7 @@ export async function run({ rounds, seconds, say }) {
     await cluster.leads('master-1');
     const cli = (...words) =>
       runCommand(cluster.program, [...words, '--json', '--data', cluster.node('master-1').data]);
-    const { cid } = jsonOf(await cli('add', folder, '--public', '--min', '3', '--wait'));
+    const { cid } = jsonOf(await cli('add', folder, '--public', '--min', '3'));
     await cli('get', cid, '--car', '-o', car);
     await kubo.ipfs('dag', 'import', car);
     await execute('sync');

@@ -65,7 +65,7 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
       times.size.push(await msOf('all?sort=size&descending=true&limit=100'));
       times.usage.push(await msOf('?sort=usage&descending=true&limit=20'));
       rates.beside.push(await rateOf('PUT', (n) => `/v1/names/large/files/${round}/${n}.bin`));
-      rates.adds.push(await rateOf('POST', () => '/v1/content?name=file&wait=true'));
+      rates.adds.push(await rateOf('POST', () => '/v1/content?name=file'));
       say(`round ${round}: ${rates.edits.at(-1)} edits and ${rates.adds.at(-1)} adds a second`);
     }
     const ours = median(rates.edits);

@@ -91,7 +91,7 @@ export async function run({ count: given, rounds, say }) {
     for (const { name } of nodes) cluster.start(name);
     const node = cluster.node((await until('a leader', hourMs, () => actingLeader(cluster))).name);
     await allVerified(node, count);
-    await command(node, ['add', '--car', car, '--name', 'large', '--wait']);
+    await command(node, ['add', '--car', car, '--name', 'large']);
 
     browser = await chromium.launch({ executablePath });
     const page = await browser.newPage();

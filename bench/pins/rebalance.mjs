@@ -20,7 +20,7 @@ const addRate = async (node) =>
       count: adds,
       lanes: clients,
       type: 'application/octet-stream',
-      requestOf: () => ({ path: '/v1/content?name=f&wait=true', body: randomBytes(blockBytes) }),
+      requestOf: () => ({ path: '/v1/content?name=f', body: randomBytes(blockBytes) }),
     }),
   ));
 

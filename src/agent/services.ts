@@ -286,6 +286,7 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
     replication: services.replication.current,
     leader: () => services.joined(services.view).leader(),
     facts: started(services.view).facts,
+    features: { has: async (feature) => services.joined(services.features).has(feature) },
     suspend: services.daemons.suspend,
     events: context.events.newest,
     onLeft: () => options.onLeft?.(),

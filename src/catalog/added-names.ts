@@ -2,8 +2,10 @@
  * A CID has one pin, and the pin has the name of the latest add. Content that was added under
  * several names has a reserved row for each, so that every one of them still finds it.
  */
+import { hash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
+import type { CidText, LogIndex } from '../base/brand.ts';
 import { decode } from '../wire/cbor.ts';
 import { above, reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
@@ -20,10 +22,31 @@ export const addedNameRows = defineRow(
   z.object({ name: z.string() }),
 );
 
-const { index, prefix } = addedNameRows.range;
+/**
+ * The content was added again under this name, after other content had been. The row has the same
+ * id, and its time takes the place of the pin's date among the pins of that name.
+ */
+export const addedAgainRows = defineRow(`${reservedPrefix}added-again/`, z.object({}));
+
+const hashOfName = (name: string): string => hash('sha256', name).slice(0, 32);
+
+export const addedNameId = (
+  { cid, createdIndex }: { readonly cid: CidText; readonly createdIndex: LogIndex },
+  name: string,
+): string => `${cid}-${createdIndex}-${hashOfName(name)}`;
+
+/** The time of a pin's row in `addedAgainRows`, or 0. The statement binds `again` to `againOf`. */
+export const addedAgainSql = `coalesce((SELECT again.at_ms FROM index_rows AS again
+  WHERE again.type = '${addedAgainRows.range.index}' AND again.key =
+    '${addedAgainRows.range.prefix}' || pins.cid || '-' || created_index || '-' || :again), 0)`;
+
+export const againOf = (name: string): { again: string } => ({ again: hashOfName(name) });
 
 /** The rows whose id begins with the value of an SQL expression. */
-const rowsSql = (start: string): string => `(SELECT substr(key, ${prefix.length + 1}) AS id, value
+const rowsSql = (
+  start: string,
+  { index, prefix } = addedNameRows.range,
+): string => `(SELECT substr(key, ${prefix.length + 1}) AS id, value
   FROM index_rows WHERE type = '${index}' AND key >= '${prefix}' || ${start}
     AND key < '${prefix}' || ${start} || '${above('')}')`;
 
@@ -56,8 +79,12 @@ export const addedNamesOthers = defineQuery(
 );
 
 /** The ids of some rows whose pin is gone. */
-export const addedNamesOrphaned = defineQuery(z.object({}), (db): string[] => {
-  const sql = `SELECT id FROM ${rowsSql("''")}
-    WHERE NOT EXISTS (SELECT 1 FROM pins WHERE ${isOfPinSql}) LIMIT ${orphansMax}`;
-  return rowsOf<{ id: string }>(db, sql).map(({ id }) => id);
-});
+export const addedNamesOrphaned = defineQuery(
+  z.object({ again: z.boolean().default(false) }),
+  (db, { again }): string[] => {
+    const { range } = again ? addedAgainRows : addedNameRows;
+    const sql = `SELECT id FROM ${rowsSql("''", range)}
+      WHERE NOT EXISTS (SELECT 1 FROM pins WHERE ${isOfPinSql}) LIMIT ${orphansMax}`;
+    return rowsOf<{ id: string }>(db, sql).map(({ id }) => id);
+  },
+);

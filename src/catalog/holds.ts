@@ -140,6 +140,15 @@ export function holdForName(holds: Holds, put: PinPut, name: string): SimpleComm
   return [...holdFirmly(holds, put, { requests: holds.count + 1 }, request ?? {}), listed];
 }
 
+/** Gives an existing pin the copies that `put` will ask for a name, if those are more. */
+export function raiseForName(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
+  const { cid, pin } = holds;
+  const request = changeFor(holds, put, name);
+  if (pin === null || request === null || put.min <= pin.min) return [];
+  if (holds.count > 0) return holdFirmly(holds, put, {}, request);
+  return [pinPut(cid, request, { expectedVersion: pin.version })];
+}
+
 export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
   holdFirmly(holds, put, { requests: holds.count + 1, shares: holds.shares + 1 });
 

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { present } from '../base/assert.ts';
 import type { CidText, Ms } from '../base/brand.ts';
 import { nameKeyOf } from '../base/name-order.ts';
-import { defineAddedName, otherNamesSql } from './added-names.ts';
+import { addedAgainSql, againOf, defineAddedName, otherNamesSql } from './added-names.ts';
 import { givenLabel } from './given-cid.ts';
 import { allNames } from './names.ts';
 import { isPackPinSql } from './packs.ts';
@@ -36,17 +36,22 @@ const isMatchSql = `(:contains = '' OR instr(lower(name), lower(:contains)) > 0)
   AND (:name IS NULL OR name = :name)`;
 
 /** A row's `id` is the CID of a pin, `@NAME`, or the id of a pin's other name. */
-const pinRowsSql = `SELECT cid AS id, cid, name, ${pinSizeSql} AS size, ${createdAtMsSql} AS at_ms
+const ownRowsSql = (dateSql = createdAtMsSql): string => `SELECT cid AS id, cid, name,
+  ${pinSizeSql} AS size, ${dateSql} AS at_ms
   FROM pins WHERE ${isMatchSql} AND NOT (${isPackPinSql})`;
+const pinRowsSql = ownRowsSql();
 const looseRowsSql = `${pinRowsSql} AND ${isLooseSql}`;
 const nameRowsSql = `SELECT '@' || name AS id, cid, name, size, at_ms FROM (
   SELECT value ->> 'cid' AS cid, value ->> 'name' AS name, value ->> 'size' AS size,
     value ->> 'atMs' AS at_ms FROM json_each(:names)) WHERE ${isMatchSql}`;
-const otherRowsSql = (condition: string): string => `SELECT * FROM (
-  SELECT id, cid, added_name(value) AS name, ${pinSizeSql} AS size, ${createdAtMsSql} AS at_ms
+const otherRowsSql = (condition: string, dateSql = createdAtMsSql): string => `SELECT * FROM (
+  SELECT id, cid, added_name(value) AS name, ${pinSizeSql} AS size, ${dateSql} AS at_ms
   FROM ${otherNamesSql()} WHERE ${condition}) WHERE ${isMatchSql}`;
 const treeRowsSql = `${looseRowsSql} UNION ALL ${nameRowsSql}
   UNION ALL ${otherRowsSql(isLooseSql)}`;
+/** The pins that were added under one name, each with the date of its latest add as that. */
+const latestAddSql = `max(${createdAtMsSql}, ${addedAgainSql})`;
+const namedRowsSql = `${ownRowsSql(latestAddSql)} UNION ALL ${otherRowsSql('TRUE', latestAddSql)}`;
 
 const columns = { name: 'name_key(name)', size: 'coalesce(size, -1)', date: 'at_ms' } as const;
 
@@ -165,12 +170,18 @@ function totalsOf(db: DatabaseSync, rowsSql: string, parameters: Bindings) {
 
 export const pinsSorted = defineQuery(argsSchema, (db, args) => {
   defineFunctions(db);
-  const filter = { contains: args.contains, name: args.name };
+  const { contains, name } = args;
+  const filter = { contains, name, ...(name !== null && againOf(name)) };
   // This list has each pin once, so its other names count only if one is asked for.
-  const rowsSql =
-    args.name === null ? pinRowsSql : `${pinRowsSql} UNION ALL ${otherRowsSql('TRUE')}`;
+  const rowsSql = name === null ? pinRowsSql : namedRowsSql;
   const { ids, next } = pageIn(db, rowsSql, filter, args);
-  return { pins: describe(db, ids), next, ...totalsOf(db, rowsSql, filter) };
+  const pins = describe(db, ids).map((pin) => {
+    if (name === null) return pin;
+    const sql = `SELECT ${latestAddSql} AS atMs FROM pins WHERE cid = :cid`;
+    const { atMs } = statement(db, sql).get({ cid: pin.cid, ...againOf(name) }) ?? {};
+    return { ...pin, createdAtMs: Number(atMs) };
+  });
+  return { pins, next, ...totalsOf(db, rowsSql, filter) };
 });
 
 /** `bytes` is the plain sum of the rows, and `largest` has those that are worth comparing. */

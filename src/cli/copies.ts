@@ -1,16 +1,42 @@
-/** Waits for a pin's verified copies, and says when the cluster cannot hold them. */
+/**
+ * The agent answers a write once its content has its copies. This file passes `--wait` and
+ * `--no-wait` on, shows the progress of a long wait, and says when the cluster is too small.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { AgentError, withoutCode } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
-import type { AddedContent, Client, FreshPin, Pin } from '../client/index.ts';
+import type { AddedContent, Client, FreshPin, InputOf, Pin, PinWritten } from '../client/index.ts';
+import { supports } from '../wire/features.ts';
+import { everywhereMax } from '../wire/pin-rule.ts';
 import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
-import { clean } from './table.ts';
-import { wrapText } from './terminal.ts';
+import { progressColumns } from './progress.ts';
+import { clean, sizeOf } from './table.ts';
+import { shortenMiddle, wrapText } from './terminal.ts';
 
-/** A machine whose `join` has just ended becomes a member within this time. */
-const joinGraceMs = 5000;
+const tellEveryMs = 1000;
+/** A log gets no lines of progress from a shorter wait, unless `--wait` asks for them. */
+const quietMs = 10_000;
+/** For `--wait` without a value, on an agent of release 0.7. */
+const pollMsDefault = 3_600_000;
+
+export const wantedText = ({ min, max }: Pick<Pin, 'min' | 'max'>): string =>
+  min === max ? `${min}` : `${min} to ${max === everywhereMax ? 'all' : max}`;
+
+/** `3 (2 to 3 wanted)`: the verified copies, or `?` while no leader knows. */
+export const copiesText = (pin: Pin): string =>
+  `${pin.verified ?? (pin.checking ? 'checking' : '?')} (${wantedText(pin)} wanted)`;
+
+export const verifiedText = (verified: number): string =>
+  `${plural(verified, 'copy', 'copies')} verified`;
+
+/** The end of the line that reports a write. */
+export function outcomeText({ verified, queued }: Pick<PinWritten, 'verified' | 'queued'>): string {
+  if (queued) return ', queued';
+  return typeof verified === 'number' ? `, ${verifiedText(verified)}` : '';
+}
 
 /** A pin or a not-found problem, each with the applied index of the answering node. */
 type PinAnswer = FreshPin | Missing;
@@ -28,123 +54,113 @@ export async function pinSince(
 export const hasCopies = ({ verified, min }: Pin): boolean => verified !== null && verified >= min;
 
 /** Why a copy does not arrive, or null. */
-export function obstacleOf({ copies }: Pin): string | null {
+function obstacleOf({ copies }: Pin): string | null {
   const stuck = copies.find(({ status }) => status?.lastError && status.state !== 'pinned');
   return stuck?.status?.lastError ? `${stuck.node}: ${withoutCode(stuck.status.lastError)}` : null;
 }
 
-interface Shortage {
-  /** The masters and workers that can take a copy now. */
-  readonly holders: number;
-  readonly text: string;
-}
-
-/** null if there are enough nodes for `min` copies, or if that is not known. */
-async function shortageOf(client: Client, min: number): Promise<Shortage | null> {
+/** For a command that was given `--min`. Says nothing if the members are not known. */
+export async function warnOfTooFewNodes({ client, io }: Context, min: number): Promise<void> {
   const answer = await client.listMembers().catch(() => null);
-  if (answer === null) return null;
+  if (answer === null) return;
   const storing = answer.members.filter(
     ({ role, draining }) => (role === 'master' || role === 'worker') && !draining,
   );
   const down = storing.filter(({ state }) => state === 'failed' || state === 'left');
   const holders = storing.length - down.length;
-  if (holders >= min) return null;
+  if (holders >= min) return;
   const names = clean(listOf(down.map(({ name }) => name)));
   const absent = down.length === 0 ? '' : ` (down: ${names})`;
   const nodes = plural(min, 'master or worker', 'masters or workers');
   const need = `${plural(min, 'copy needs', 'copies need')} ${nodes}`;
-  return { holders, text: `${need}, and the cluster has ${holders} in service${absent}` };
+  const text = `${need}, and the cluster has ${holders} in service${absent}`;
+  io.err(wrapText(`bellwether: ${text}; add a machine, or lower --min\n`));
 }
 
-const warningOf = ({ text }: Shortage): string => `${text}; add a machine, or lower --min`;
-
-/** For a command that does not wait. */
-export async function warnOfTooFewNodes({ client, io }: Context, min: number): Promise<void> {
-  const shortage = await shortageOf(client, min);
-  if (shortage !== null) io.err(wrapText(`bellwether: ${warningOf(shortage)}\n`));
+function progressText(pin: Pin): string {
+  const copies = pin.copies.map(({ node, status }) => {
+    if (status?.state !== 'fetching')
+      return `${node} ${status?.source ?? status?.state ?? 'queued'}`;
+    const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
+    return `${node} ${sizeOf(status.bytesDone)}${total}`;
+  });
+  return clean([`verified copies: ${copiesText(pin)}`, ...copies].join(', '));
 }
 
-function tooFewNodes({ holders }: Shortage, { min }: Pin, target: string): ExitError {
-  const command = /^@[^/:]+$/.test(target) ? `name set ${target.slice(1)}` : `pin add ${target}`;
-  const fewer =
-    `To accept ${plural(holders, 'copy', 'copies')}, run \`bellwether ${command} --min ` +
-    `${holders}\`, and give new content --min ${holders}. `;
-  return new ExitError(
-    'not now',
-    `the content is pinned, but cannot get ${plural(min, 'copy', 'copies')} until more nodes are ` +
-      `in service. ${holders > 0 ? fewer : ''}To wait for them, give a time, as in --wait 10m`,
-  );
-}
+/** Finds the pin whose copies the agent waits for; null while that is not known. */
+export type FindPin = (signal: AbortSignal) => Promise<Pin | null>;
 
-/**
- * Returns the check of a pin that lacks copies. Too few nodes are reported at once, and end a wait
- * that was given no time. Other obstacles, such as full disks, are told in the leader's words.
- */
-function createShortageCheck(
-  { client, io, options }: Context,
-  target: string | undefined,
-): (pin: Pin) => Promise<void> {
-  const startedMs = performance.now();
-  let checkedMs = Number.NEGATIVE_INFINITY;
-  let wasShort = false;
-  let told = '';
-  function tell(text: string): void {
-    const erase = io.watched ? '\r\x1b[K' : '';
-    if (text !== told) io.err(`${erase}${wrapText(`bellwether: ${clean(text)}\n`)}`);
-    told = text;
+export const pinOfCid =
+  (client: Client, cid: string): FindPin =>
+  (signal) =>
+    client.getPin({ cid }, { signal });
+
+/** One line on a terminal, and else a line for each change. */
+async function showProgress({ io, options }: Context, find: FindPin, signal: AbortSignal) {
+  const erase = io.watched ? '\r\x1b[K' : '';
+  const told = { text: '', obstacle: '' };
+  const isOver = (ms: number): Promise<boolean> => sleep(ms, false, { signal }).catch(() => true);
+  const firstMs = io.watched || options.wait ? tellEveryMs : quietMs;
+  for (let ms = firstMs; !(await isOver(ms)); ms = tellEveryMs) {
+    const pin = await find(signal).catch(() => null);
+    if (pin === null || hasCopies(pin) || signal.aborted) continue;
+    const isFetched = pin.copies.some(({ status }) => status?.state === 'fetching');
+    const obstacle = obstacleOf(pin) ?? (isFetched ? undefined : pin.why) ?? told.obstacle;
+    if (obstacle !== told.obstacle) io.err(erase + wrapText(`bellwether: ${clean(obstacle)}\n`));
+    const text = progressText(pin);
+    if (io.watched) io.err(`${erase}${shortenMiddle(text, progressColumns())}`);
+    else if (text !== told.text) io.err(`${text}\n`);
+    Object.assign(told, { text, obstacle });
   }
-  return async (pin) => {
-    if (performance.now() - checkedMs < joinGraceMs) return;
-    checkedMs = performance.now();
-    const shortage = await shortageOf(client, pin.min);
-    if (shortage !== null && wasShort && options.wait === true)
-      throw tooFewNodes(shortage, pin, target ?? pin.cid);
-    wasShort = shortage !== null;
-    const isUnplaced = pin.allocations.length < pin.min && checkedMs - startedMs >= joinGraceMs;
-    if (shortage !== null) tell(warningOf(shortage));
-    else if (isUnplaced && pin.why !== undefined) tell(`${pin.why} A lower --min ends the wait.`);
-  };
+  if (told.text !== '') io.err(erase);
 }
 
-/**
- * Waits until a pin has its minimum of verified copies, for as long as `--wait` allows. `target` is
- * `@NAME` for a name's version, whose copies only the name can lower.
- */
-export async function waitForCopies(
-  context: Context,
-  added: Pick<AddedContent, 'cid' | 'index'> &
-    Partial<Pick<AddedContent, 'min'> & { target: string }>,
-  onReport: (pin: Pin) => void = () => undefined,
-): Promise<Pin> {
-  const limitMs = waitLimitMs(context.options);
-  const checkShortage = createShortageCheck(context, added.target);
+export type WaitFields = Pick<InputOf<'putPin'>, 'wait' | 'waitMs'>;
+
+type Written = Pick<AddedContent, 'cid' | 'version' | 'verified'>;
+
+interface Write<T> {
+  readonly send: (fields: WaitFields) => Promise<T>;
+  readonly find: FindPin;
+  /** Stands in for `--wait` or `--no-wait` if neither is given. */
+  readonly wait?: boolean | undefined;
+}
+
+/** An agent of release 0.7 answers at once, and refuses the fields of the wait. */
+async function isAnsweredAtOnce(client: Client): Promise<boolean> {
+  const version = (await client.getStatus().catch(() => null))?.node?.version;
+  return version !== undefined && !supports(version, 'awaited-writes');
+}
+
+async function pollCopies(client: Client, { cid, version }: Written, limitMs: number) {
   const pin = await askUntil<PinAnswer | null>(null, {
-    // A follower may be behind, and lack the pin or show its earlier policy.
-    ask: async () => {
-      const now = await pinSince(context.client, added);
-      if (now === null || 'detail' in now) return now;
-      if (!hasCopies(now)) await checkShortage(now);
-      onReport(now);
-      return now;
-    },
+    ask: () => pinSince(client, { cid, index: version ?? 0 }),
     done: (now) => now !== null && ('detail' in now || hasCopies(now)),
     limitMs,
   });
   if (pin !== null && 'detail' in pin) throw new AgentError('not-found', pin.detail);
-  if (pin !== null && hasCopies(pin)) return pin;
-  const obstacle = pin === null ? null : obstacleOf(pin);
-  const why = obstacle === null ? '' : ` (${clean(obstacle)})`;
-  const { cid, min = pin?.min ?? 'more' } = added;
-  throw new ExitError(
-    'not now',
-    `${cid} has ${pin?.verified ?? 'no known'} verified copies after ${limitMs / 1000} s, ` +
-      `${min} wanted; it goes on${why}`,
-  );
+  if (pin !== null && hasCopies(pin)) return pin.verified;
+  const count = `${pin?.verified ?? 'no known'} verified copies after ${limitMs / 1000} s`;
+  throw new ExitError('not now', `${cid} is pinned, but has ${count}`);
 }
 
-/** For `--wait` without a value. */
-const waitMsDefault = 3_600_000;
-
-/** How long a command's `--wait` option lets it wait; 0 if it is not given. */
-export const waitLimitMs = ({ wait = 0 }: { readonly wait?: true | number }): number =>
-  wait === true ? waitMsDefault : wait;
+/** Sends a write of new content. `verified` is null if nobody has waited for the copies. */
+export async function withCopies<T extends Written>(
+  context: Context,
+  { send, find, wait }: Write<T>,
+): Promise<T & { readonly verified: number | null }> {
+  const { client, options } = context;
+  const asked = (options.wait as boolean | number | undefined) ?? wait;
+  const waitMs = typeof asked === 'number' && asked > 0 ? Math.ceil(asked) : undefined;
+  const hasFields = asked !== undefined && !(await isAnsweredAtOnce(client));
+  const over = new AbortController();
+  const shown = showProgress(context, find, over.signal);
+  try {
+    const done = await send(hasFields ? { wait: Boolean(asked), waitMs } : {});
+    if (hasFields || !options.wait) return { ...done, verified: done.verified ?? null };
+    return { ...done, verified: await pollCopies(client, done, waitMs ?? pollMsDefault) };
+  } finally {
+    over.abort();
+    await shown;
+  }
+}

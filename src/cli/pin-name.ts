@@ -120,19 +120,6 @@ export async function newestPlaceOf({ client, io }: Asker, text: string): Promis
   return { cid: isCurrent ? own.cid : newest.cid, path };
 }
 
-/** Adding pinned content again keeps its date, so its name may still lead to another pin. */
-export async function warnOfNewerPin(
-  { client, io }: Asker,
-  { name, cid }: { readonly name: string; readonly cid: string },
-): Promise<void> {
-  const asked = client.listFiles({ name, sort: 'date', descending: true, limit: 1 });
-  // The add has succeeded, also on an agent that can't list by name.
-  const newest = (await asked.catch(() => null))?.pins[0];
-  if (newest === undefined || newest.cid === cid) return;
-  const which = `reading ${clean(name)} takes the newer pin ${newest.given}`;
-  io.err(`bellwether: this content was pinned before, so ${which}; 'sync' keeps versions\n`);
-}
-
 /**
  * Replaces a pin's name by its CID. Any other text is returned as it is, also if the agent can't
  * look names up, so that the command refuses it as a wrong CID.

@@ -21,11 +21,15 @@ export const withRuleOptions = (command: Command, owner = 'pin'): Command =>
       new Option('--everywhere', 'a copy on every node that may hold it').conflicts('max'),
     );
 
-export const waitOption = (): Option =>
-  new Option(
-    '--wait [duration]',
-    'wait until the minimum of copies is verified (default: at most 1h, if nodes suffice)',
-  ).argParser(waitMs);
+export const withWaitOptions = (command: Command): Command =>
+  command
+    .option(
+      '--wait [duration]',
+      'wait for the minimum of copies in every case, and for this long if a time is given ' +
+        '(default: new content waits until a minute passes without progress)',
+      waitMs,
+    )
+    .option('--no-wait', 'end at once, while one machine may have the only copy');
 
 export const keepOption = (): Option =>
   new Option(

@@ -3,6 +3,7 @@
 import { basename, resolve } from 'node:path';
 import type { Client, InputOf } from '../client/index.ts';
 import { carType } from '../content/formats/media-type.ts';
+import type { WaitFields } from './copies.ts';
 import { countBytes, readLocalFile, type Tree, tarOfFiles, tarOfLocalTree } from './local-tree.ts';
 import type { RuleFields } from './pin-options.ts';
 
@@ -17,6 +18,7 @@ export interface UploadOptions {
   /** For a CAR: the roots to pin, in place of those in its header. */
   readonly root?: string[] | undefined;
   readonly index?: boolean | undefined;
+  readonly wait?: WaitFields;
   readonly onBytes?: (count: number) => void;
 }
 
@@ -30,6 +32,10 @@ const indexOf = ({ index }: UploadOptions): false | undefined =>
 /** In a query, one empty value stands for a rule without terms. */
 const ruleQueryOf = ({ rule }: UploadOptions) => ({ ...rule, on: rule?.on?.join(',') });
 
+/** The name of the pin of a path, or of `-` for standard input, unless another is given. */
+export const pinNameOf = (path: string): string =>
+  path === '-' ? 'stdin' : basename(resolve(path));
+
 /** The query that every upload has. */
 const queryOf = (options: UploadOptions, nameDefault: string) => ({
   name: options.name ?? nameDefault,
@@ -38,6 +44,7 @@ const queryOf = (options: UploadOptions, nameDefault: string) => ({
   ...ruleQueryOf(options),
   index: indexOf(options),
   root: options.root,
+  ...options.wait,
 });
 
 /** A folder's attributes are in its archive. */
@@ -71,7 +78,7 @@ export function uploadStream(
   const { profile, onBytes = () => undefined } = options;
   const contentType = fileType(options);
   const body = countBytes(source, onBytes);
-  return client.addContent({ ...queryOf(options, 'stdin'), profile, contentType, body });
+  return client.addContent({ ...queryOf(options, pinNameOf('-')), profile, contentType, body });
 }
 
 /** Stores CAR files as one import. The pins get the name of the first file. */

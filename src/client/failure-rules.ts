@@ -24,9 +24,13 @@ export function mayPass({ reason, code, status }: ClientError): boolean {
   return ['unreachable', 'hung', 'cut-off', 'broken'].includes(reason);
 }
 
+/** Whether a write has made its pin, and has waited in vain for the copies. */
+const lacksCopies = ({ code, problem }: ClientError): boolean =>
+  code === 'timeout' && problem?.cid !== undefined;
+
 /** Whether every address would give the same result. */
 export function isFinal(failure: ClientError): boolean {
-  if (failure.reason === 'aborted') return true;
+  if (failure.reason === 'aborted' || lacksCopies(failure)) return true;
   return failure.reason === 'refused' && !mayPass(failure) && !notHere.includes(failure.code);
 }
 

@@ -167,7 +167,8 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'add_content',
     overwrites,
-    'Stores, pins and indexes one file, given as text or as base64. Needs the token.',
+    'Stores, pins and indexes one file, given as text or as base64. Answers once it has its ' +
+      'copies. Needs the token.',
     {
       name: z.string().min(1).max(512).describe('A file name, with its extension'),
       text: z.string().max(1_000_000).optional(),

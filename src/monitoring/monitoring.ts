@@ -30,6 +30,7 @@ import { type Sample, sampleMs } from './history/metrics.ts';
 import type { MemberReceivers } from './notify/receivers.ts';
 import { type RelayDeps, startRelay } from './notify/relay.ts';
 import type { Facts } from './rules/conditions.ts';
+import { shortWhenAlone } from './rules/situation.ts';
 import { createSettings } from './settings.ts';
 import { createSharedRows } from './shared-rows.ts';
 import { createSilences } from './silences.ts';
@@ -75,7 +76,9 @@ function factsOf(deps: MonitoringDeps): Facts {
   const summary = deps.replication();
   const { checking = null, unknown = [], arriving = 0 } = summary ?? {};
   // Otherwise a stream of adds would look like one lasting lack of copies.
-  const underReplicated = summary && summary.underReplicated - arriving;
+  const isAlone = configuration.members.length === 1;
+  const underReplicated =
+    summary && (isAlone ? shortWhenAlone(summary) : summary.underReplicated - arriving);
   return {
     self: deps.live.config.nodeId,
     wallMs: deps.clock.wallMs(),

@@ -21,10 +21,22 @@ import {
 } from '../catalog/names.ts';
 import { copiesOf, type PinPut } from '../catalog/pin-request.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
+import type { AddedItem } from '../content/api.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
 import { type CatalogWriter, latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { fleetOf, holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
+import {
+  type Awaited,
+  answerWithoutWait,
+  awaitNamed,
+  awaitStored,
+  type Copied,
+  hasCopiesToAwait,
+  isDemanded,
+  uncounted,
+  type Waiting,
+} from '../pins/holder-wait.ts';
 import { pinNow } from '../pins/listing.ts';
 import { forgetNamePin } from '../pins/name-pins.ts';
 import { placementOf } from '../pins/placement.ts';
@@ -45,15 +57,10 @@ import type { PinFields } from '../wire/pin-fields.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import type { NameDeps, PolicyDeps } from './api.ts';
 import type { WantedPolicy } from './bucket-policy.ts';
-import {
-  checkNameCount,
-  checkVersion,
-  checkVersionCount,
-  holdCommands,
-  versionsMax,
-} from './edit/rules.ts';
+import { checkNameCount, checkVersion, checkVersionCount, versionsMax } from './edit/rules.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
+import { asUnmoved, holdVersion, type PinCommands, planStaging } from './staging.ts';
 import { listedIndexOf, type RollbackTarget, rollbackTargetOf } from './survivors.ts';
 
 export interface NameChange {
@@ -67,7 +74,7 @@ export interface NameChange {
 
 export type WantedCopies = Pick<PinFields, 'min' | 'max' | 'on' | 'everywhere'>;
 
-export interface Move extends NameChange {
+export interface Move extends NameChange, Waiting {
   readonly settings?: rules.WantedSettings;
   /** Changes the copies and the rule of this version and all later ones. */
   readonly copies?: WantedCopies;
@@ -84,6 +91,8 @@ export interface Move extends NameChange {
   readonly restoresIndex?: LogIndex | undefined;
   /** Set if the caller has found the CID by a path. */
   readonly isDerived?: boolean;
+  /** Set once the new version has got its copies (staging.ts). */
+  readonly isStaged?: boolean;
   /** Called with the name's record when the move is planned. Throws to refuse the move. */
   readonly check?: (old: NameRecord | null) => void;
 }
@@ -91,7 +100,7 @@ export interface Move extends NameChange {
 /** A CID or `@NAME[/path]`; or one of the name's versions, by default the previous one. */
 export type Destination = { readonly cid: string } | { readonly version: LogIndex | undefined };
 
-export interface Moved extends Pick<NameVersion, 'cid' | 'version'> {
+export interface Moved extends Pick<NameVersion, 'cid' | 'version'>, Partial<Copied> {
   readonly settings: NameSettings;
   /** False if the name pointed to this CID already. */
   readonly moved: boolean;
@@ -190,12 +199,12 @@ async function planDomains(
 const leaseFenceOf = async (deps: NameDeps, name: string): Promise<LogIndex> =>
   (await deps.query('edits.base', { name }, localRead)).value.fence.leases;
 
-/** `pinCommands` pin the new version if it has no pin. The first one carries its policy. */
+/** `pinCommands` pin the new version if it has no pin. */
 async function planMove(
   deps: NameDeps,
   move: Move,
   old: NameRecord | null,
-  pinCommands: readonly [PinPut, ...SimpleCommand[]],
+  pinCommands: PinCommands,
 ): Promise<Plan<Moved>> {
   const { name, keyed = null, isRollback, restoresIndex } = move;
   const [{ cid, min, max, on = [] }] = pinCommands;
@@ -210,7 +219,8 @@ async function planMove(
     ...(hasPolicy && { copies: { min, max, on } }),
     ...(old === null && { sinceIndex: await leaseFenceOf(deps, name) }),
   };
-  const hold = holdCommands(name, await holdsOf(deps, cid, localRead), pinCommands);
+  const holds = await holdsOf(deps, cid, localRead);
+  const hold = holdVersion(name, holds, pinCommands, move.isStaged === true);
   const isFollowing = move.follow !== undefined;
   const wanted = { name, cid, settings, keyed, isFollowing, isRollback, restoresIndex };
   const domains = await planDomains(deps, name, old, settings);
@@ -277,10 +287,66 @@ async function changedPolicyOf(
   return { ...copiesOf(placed, policy), on: placed.on ?? policy.on };
 }
 
+/** The command that pins `target` as the name's next version. */
+async function versionPutOf(
+  deps: NameDeps,
+  { name, copies }: Move,
+  old: NameRecord | null,
+  target: PinTarget,
+): Promise<PinPut> {
+  const before = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
+  const policy = await changedPolicyOf(deps, before, copies);
+  return newPin(target, { name, on: ruleOf(policy) }, policy);
+}
+
+const indexingOf = (deps: NameDeps, cid: CidText): SimpleCommand[] =>
+  deps.search().isEnabled ? [requestIndexing(cid)] : [];
+
+/** Whether a move to this CID brings back a state that has had its copies. */
+async function isReturn(deps: NameDeps, name: string, old: NameRecord | null, cid: CidText) {
+  if (old?.versions.some((one) => one.cid === cid)) return true;
+  if (listedIndexOf(deps, name, cid) !== undefined) return true;
+  return (await holdsOf(deps, cid, localRead)).pin?.kind === 'state';
+}
+
+interface Staged {
+  readonly copied: Copied;
+  /** Set if the CID has a pin now. The move goes there, even if its reference has moved on. */
+  readonly target?: PinTarget;
+}
+
+/** Pins the CID of a move and waits for its copies. Settings and rollbacks give null. */
+async function stageMove(deps: NameDeps, move: Move, to: Destination): Promise<Staged | null> {
+  const { name, keyed = null, expectedVersion = null } = move;
+  if (!('cid' in to) || move.wait === false || move.follow !== undefined) return null;
+  if (to.cid === `@${name}` && !isDemanded(move)) return null;
+  const known = await readName(deps, move);
+  const made = known && keyed && rules.versionMadeBy(known, keyed);
+  // The first request has waited, unless its content was missing.
+  if (made) return { copied: (await answerWithoutWait(deps, made.cid, move)) ?? uncounted };
+  checkVersion(name, known, expectedVersion);
+  const target = await destinationOf(deps, name, to, known);
+  if (!isDemanded(move) && (await isReturn(deps, name, known, target.cid))) return null;
+  const answer = await answerWithoutWait(deps, target.cid, move);
+  if (answer !== null) return { copied: answer };
+  const awaited = await changeName(deps, move, async (old) => {
+    checkVersion(name, old, expectedVersion);
+    const put = await versionPutOf(deps, move, old, target);
+    // A move that would be refused gets no copies.
+    await planMove(deps, move, old, [put]);
+    const marks = move.isDerived || isDerived(to.cid) ? await markDerived(deps, put.cid) : [];
+    const staging = await planStaging(deps, { name, old }, [put, ...marks]);
+    return { commands: staging.commands, result: () => staging.awaited };
+  });
+  return { copied: await awaitNamed(deps, awaited, move).catch(asUnmoved(name)), target };
+}
+
+/** The name moves once the new version has its copies, if a member has its content. */
 export async function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
   const { name, keyed = null, expectedVersion = null } = move;
   const rescue = 'cid' in to || to.version !== undefined ? null : await rescueOf(deps, move);
-  return changeName(deps, move, async (old) => {
+  const staged = await stageMove(deps, move, to);
+  const moved = await changeName(deps, move, async (old): Promise<Plan<Moved>> => {
     const repeated = old && keyed && rules.versionMadeBy(old, keyed);
     if (old && repeated)
       return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
@@ -288,19 +354,18 @@ export async function moveName(deps: NameDeps, move: Move, to: Destination): Pro
     if (rescue !== null) checkVersion(name, old, rescue.version);
     const target = rescue
       ? pinTargetOf(rescue.target.cid)
-      : await destinationOf(deps, name, to, old);
-    const before = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
-    const policy = await changedPolicyOf(deps, before, move.copies);
-    const put = newPin(target, { name, on: ruleOf(policy) }, policy);
-    const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
+      : (staged?.target ?? (await destinationOf(deps, name, to, old)));
+    const put = await versionPutOf(deps, move, old, target);
     const isKept = old?.versions.some(({ cid }) => cid === target.cid);
     const how = {
       isRollback: 'version' in to,
       restoresIndex: rescue?.target.index ?? listedIndexOf(deps, name, target.cid),
       isDerived: move.isDerived || ('cid' in to ? isDerived(to.cid) : !isKept),
+      isStaged: staged?.target !== undefined,
     };
-    return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);
+    return planMove(deps, { ...move, ...how }, old, [put, ...indexingOf(deps, target.cid)]);
   });
+  return { ...moved, ...staged?.copied };
 }
 
 export interface VersionUpload {
@@ -314,7 +379,10 @@ export interface VersionUpload {
   readonly bytes: number | undefined;
 }
 
-/** Stores a CAR as the next version of a name. One log entry pins it and moves the name. */
+/**
+ * Stores a CAR as the next version of a name, which moves once that has its copies. If there are
+ * none to wait for, one log entry pins the version and moves the name.
+ */
 export async function addVersion(
   deps: NameDeps,
   move: Move,
@@ -340,25 +408,41 @@ export async function addVersion(
     replaces: (await currentPinOf(deps, known))?.cid,
     staysHere: true,
   };
-  const planVersion: PlanAdd<Moved> = async ([root, ...others]) => {
-    if (others.length > 0)
-      throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
-    const old = await readName(deps, move);
+
+  async function putOf(old: NameRecord | null, root: AddedItem): Promise<PinPut> {
     checkVersion(name, old, expectedVersion);
     const { cid, given = cid, blocks } = root;
     const policy = await policyFor(old);
     const put = newPin({ cid, spelling: given }, { ...policy, expiresAtMs: null }, policy);
-    const indexing = index && deps.search().isEnabled ? [requestIndexing(cid)] : [];
-    const sized = { ...put, bytes: root.bytes, blocks };
-    return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
+    return { ...put, bytes: root.bytes, blocks };
+  }
+  const indexing = (cid: CidText): SimpleCommand[] => (index ? indexingOf(deps, cid) : []);
+
+  const planVersion: PlanAdd<Moved | Awaited> = async ([root, ...others]) => {
+    if (others.length > 0)
+      throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
+    const old = await readName(deps, move);
+    const put = await putOf(old, root);
+    const atOnce = await planMove(deps, move, old, [put, ...root.commands, ...indexing(put.cid)]);
+    if (!(await hasCopiesToAwait(deps, put, move))) return atOnce;
+    const staging = await planStaging(deps, { name, old }, [put, ...root.commands]);
+    return { commands: staging.commands, result: () => staging.awaited };
   };
-  const { result } = await withTurns(deps, { names: [name] }, (beforeAttempt) =>
+  const { item, result } = await withTurns(deps, { names: [name] }, (beforeAttempt) =>
     deps.addCar(car, how, async (...given) => {
       await beforeAttempt();
       return planVersion(...given);
     }),
   );
-  return afterLocalApply(deps, move, result);
+  if ('moved' in result)
+    return afterLocalApply(deps, move, { ...result, verified: move.wait === false ? null : 1 });
+  const stored = { ...result, isSmall: item.blocks === 1 };
+  const copied = await awaitStored(deps, stored, move).catch(asUnmoved(name));
+  const moved = await changeName(deps, move, async (old) => {
+    const put = await putOf(old, item);
+    return planMove(deps, { ...move, isStaged: true }, old, [put, ...indexing(put.cid)]);
+  });
+  return { ...moved, ...copied };
 }
 
 /** Resolves with the current version. */

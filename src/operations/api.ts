@@ -4,6 +4,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { DaemonType } from '../wire/enums.ts';
+import type { Role } from '../wire/member.ts';
 import type { Updates } from './update/api.ts';
 
 export type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
@@ -43,6 +44,13 @@ export interface TurnQuestion {
   readonly onBehalfOf?: PeerId;
 }
 
+export interface StopOptions {
+  /** `agent` if the daemons keep running. @default machine */
+  readonly part?: 'machine' | 'agent';
+  /** Accepts that writes fail for a lack of copies until the node is back. */
+  readonly allowDowntime?: boolean | undefined;
+}
+
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
   readonly updates: Updates;
@@ -60,11 +68,10 @@ export interface Operations {
   pause(by: By, forMs: Ms | null): Promise<PauseState>;
   resume(): Promise<void>;
   paused(): Promise<PauseState | null>;
-  /**
-   * With `reserveMs`, also takes the stop reservation for that long if stopping is safe. `part` is
-   * `agent` if the daemons keep running.
-   */
-  safeToStop(reserveMs: Ms | null, part?: 'machine' | 'agent'): Promise<SafeToStop>;
+  /** With `reserveMs`, also takes the stop reservation for that long if stopping is safe. */
+  safeToStop(reserveMs: Ms | null, options?: StopOptions): Promise<SafeToStop>;
+  /** Throws `needs-confirmation` if the cluster would miss what the member loses with this role. */
+  checkRoleChange(name: string, role: Role): Promise<void>;
   /**
    * Does work that stops no agent under the stop reservation, however long it takes. Returns why
    * the reservation was refused, or null once the work is done.

@@ -1,14 +1,17 @@
 /**
  * `leave`: removes this node from the cluster, after which its folder can't be started again.
  * Unless forced, it is refused if the cluster depends on the node or would lose the CA key with it.
- * A node that is no longer a member just stops.
+ * A node that is no longer a member just stops. A member that gives up its vote or its copies with
+ * a new role is judged in the same way.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
 import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
+import { isStoring } from '../replication/plan/observed.ts';
 import { createMutex } from '../system/mutex.ts';
+import { type Certificate, type Role, rightsOf } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { leaveRequest, leaveSchema } from '../wire/operation-message.ts';
 import type { Operations, Reason } from './api.ts';
@@ -53,6 +56,34 @@ const staying = (whys: readonly string[]): AgentError =>
     'conflict',
     `this node stays: ${whys.join('; and ')}; or repeat this with --force`,
   );
+
+/** With fewer voters, the failure of any one stops all writes. */
+const votersSafeMin = 3;
+const ofCopies: ReadonlySet<string> = new Set(['pins', 'rehashing', 'not-reported']);
+
+/** Throws `needs-confirmation`. `reasonsOf` says why a member should not leave. */
+export async function checkRoleChange(
+  members: readonly Certificate[],
+  peer: PeerId,
+  role: Role,
+  reasonsOf: (peer: PeerId) => Promise<readonly Reason[]>,
+): Promise<void> {
+  const member = members.find(({ peerId }) => peerId === peer);
+  if (member === undefined) return;
+  const whys: string[] = [];
+  const voters = members.filter(({ votes }) => votes).length;
+  if (member.votes && !rightsOf(role, true).votes && voters === votersSafeMin)
+    whys.push('two voters would be left, and the failure of either would stop all writes');
+  if (isStoring(member.role) && !isStoring(role)) {
+    const ask = async (): Promise<Reason[]> =>
+      (await reasonsOf(peer)).filter(({ code }) => ofCopies.has(code));
+    const reasons = await afterRehashes(ask, performance.now() + rehashesMsMax);
+    if (reasons.length > 0) whys.push(missed(reasons));
+  }
+  if (whys.length === 0) return;
+  const text = `${member.name} stays a ${member.role}: ${whys.join('; and ')}`;
+  throw new AgentError('needs-confirmation', `${text}; or repeat this with --force`);
+}
 
 export interface OwnRemovalDeps {
   /** Why the member should not stop, as this node sees it while it leads. */

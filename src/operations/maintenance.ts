@@ -6,6 +6,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
+import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
@@ -16,6 +17,7 @@ import { createMaintenanceState, type MaintenanceState } from './maintenance-sta
 import { createNetworkKeys } from './network-keys.ts';
 import { createOperations, type OperationsDeps } from './operations.ts';
 import { createUpdates, type UpdatesDeps } from './update/updates.ts';
+import { type WriteFactsDeps, writeFactsOf } from './write-facts.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 
@@ -25,6 +27,8 @@ export interface MaintenanceDeps
     'node' | 'clock' | 'leader' | 'facts' | 'event' | 'events' | 'onFailure'
   > {
   readonly folder: DataFolder;
+  readonly config: Pick<Config, 'replication'>;
+  readonly features: WriteFactsDeps['features'];
   /** null while content is not there yet. */
   readonly replication: () => Replication | null;
   readonly need: () => Replication;
@@ -109,6 +113,15 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     onLeft,
     adding,
     replication: deps.need,
+    writes: () =>
+      writeFactsOf({
+        ...deps,
+        self: node.self,
+        query,
+        copiesDefault: deps.config.replication,
+        replication: deps.need(),
+        isDraining: maintenanceState.isDraining,
+      }),
     isAlive,
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };

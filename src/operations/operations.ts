@@ -14,20 +14,29 @@ import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import { unknownMember } from '../node/replica/unknown-member.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
-import type { Facts, Part } from '../prediction/facts.ts';
+import type { Facts } from '../prediction/facts.ts';
 import { objectionsOfDaemons } from '../prediction/objections.ts';
 import type { Replication } from '../replication/api.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { By, DrainState, Operations, PauseState, SafeToStop, TurnQuestion } from './api.ts';
+import type {
+  By,
+  DrainState,
+  Operations,
+  PauseState,
+  SafeToStop,
+  StopOptions,
+  TurnQuestion,
+} from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
-import { createLeave, createOwnRemoval } from './leave.ts';
+import { checkRoleChange, createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import {
   createSafety,
   prolongingTurn,
   reasonsAgainstLeaving,
+  type SafetyDeps,
   type StopVerdict,
   verdictOn,
   verdictOnLeaving,
@@ -58,6 +67,7 @@ export interface OperationsDeps {
   /** As far as this node knows: it has neither failed nor stopped. */
   readonly isAlive: (peer: PeerId) => boolean;
   readonly facts: () => Facts;
+  readonly writes: SafetyDeps['writes'];
   readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
@@ -130,6 +140,7 @@ export function createOperations(
     sealStop: (peer, afterIndex) => sealStop(node, peer, afterIndex),
     appliedIndex: () => node.stores.catalog.appliedIndex(),
     facts: deps.facts,
+    writes: deps.writes,
     nowMs: () => clock.now().monoMs,
     holding: (peer, waitMs) => deps.replication().holding(peer, waitMs),
   });
@@ -159,7 +170,7 @@ export function createOperations(
     const { name: known, peer } = memberNamed(name);
     const { drains } = await maintenanceState.read();
     const drain = drains.find((one) => one.peer === peer) ?? null;
-    const answer = await safety.ask(peer, undefined, drainWaitMs);
+    const answer = await safety.ask(peer, { waitMs: drainWaitMs });
     const { acting, leads, reasons, pinsAtRisk, pinsBound, allocated, isSealed = true } = answer;
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
     const isRehashing = reasons.some(({ code }) => code === 'rehashing');
@@ -228,7 +239,8 @@ export function createOperations(
     return value.count;
   }
 
-  async function safeToStop(reserveMs: Ms | null, part: Part = 'machine'): Promise<SafeToStop> {
+  async function safeToStop(reserveMs: Ms | null, options: StopOptions = {}): Promise<SafeToStop> {
+    const { part = 'machine', allowDowntime } = options;
     const adding = await deps.adding();
     const own = [
       ...(adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : []),
@@ -242,12 +254,17 @@ export function createOperations(
     const reserveForMs = votes && own.length === 0 ? reserveMs : null;
     const found =
       reserveForMs === null
-        ? await verdictOn(safety, self)
-        : await ownReservation.take(reserveForMs, () => verdictOn(safety, self, reserveForMs));
+        ? await verdictOn(safety, self, { allowDowntime })
+        : await ownReservation.take(reserveForMs, () =>
+            verdictOn(safety, self, { reserveMs: reserveForMs, allowDowntime }),
+          );
     const reasons = [...own, ...found.reasons];
     const safe = reasons.length === 0;
     return { safe, reserved: safe && reserveForMs !== null, ...found, reasons };
   }
+
+  const againstLeaving = async (peer: PeerId): Promise<StopVerdict['reasons']> =>
+    reasonsAgainstLeaving(await verdictOnLeaving(safety, peer));
 
   function inTurn(question: TurnQuestion, work: () => Promise<void>): Promise<string | null> {
     const { daemon, waitsFor, onBehalfOf = null } = question;
@@ -274,6 +291,13 @@ export function createOperations(
     stay: ownReservation.giveBack,
     releaseUnusedReservation: ownReservation.seen,
     safeToStop,
+    checkRoleChange: async (name, role) =>
+      checkRoleChange(
+        directory.configuration().members,
+        memberNamed(name).peer,
+        role,
+        againstLeaving,
+      ),
     drainState,
     paused: pausedNow,
     switchover: async (how) => ({ ...(await switchover.run(how)), ...deps.leader() }),
@@ -295,10 +319,10 @@ export function createOperations(
     }),
     leave: createLeave({
       isGone: () => leadership.denied() || node.removal() !== null || isOut(self),
-      reasons: async () => reasonsAgainstLeaving(await safeToStop(null)),
+      reasons: async () => reasonsAgainstLeaving(await safeToStop(null, { allowDowntime: true })),
       custody: node.custody,
       remove: createOwnRemoval(node, {
-        reasons: async (peer) => reasonsAgainstLeaving(await verdictOnLeaving(safety, peer)),
+        reasons: againstLeaving,
         isOut,
         giveUpLeadership,
         remove: (peer, by) => remove(peer, 'left', by),

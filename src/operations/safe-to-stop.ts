@@ -15,6 +15,7 @@ import type { Node } from '../node/node.ts';
 import type { Facts } from '../prediction/facts.ts';
 import { boundText, objectionsToStop } from '../prediction/objections.ts';
 import { atRiskWithout, pinsOf } from '../prediction/outcome.ts';
+import type { WriteFacts } from '../prediction/writes.ts';
 import type { StopImpact } from '../replication/leader/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
@@ -43,6 +44,7 @@ export interface SafetyDeps {
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId, waitMs: Ms) => Promise<StopImpact>;
   readonly facts: () => Facts;
+  readonly writes: () => Promise<WriteFacts | undefined>;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
   /** The member for which this node holds its reservation, or null. */
@@ -78,12 +80,14 @@ const nobody = (term: number): SafetyAnswer => ({
   leads: false,
 });
 
+export type StopTerms = Pick<SafetyQuestion, 'reserveMs' | 'waitMs' | 'allowDowntime'>;
+
 export interface Safety {
   /**
    * Returns the leader's answer, and throws if the leader can't be reached. With `reserveMs`, the
    * member gets the stop reservation if stopping is safe.
    */
-  ask(peer: PeerId, reserveMs?: Ms, waitMs?: Ms): Promise<SafetyAnswer>;
+  ask(peer: PeerId, terms?: StopTerms): Promise<SafetyAnswer>;
   /** Gets this node the reservation if nobody has it, for work during which its agent stays. */
   askTurn(reserveMs: Ms, prolongs?: boolean): Promise<SafetyAnswer>;
 }
@@ -106,11 +110,13 @@ export function createSafety(deps: SafetyDeps): Safety {
     return { code: 'reserved', detail };
   }
 
-  async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
+  async function answer(question: SafetyQuestion, waitMs: Ms): Promise<SafetyAnswer> {
+    const { peer } = question;
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
     const { held, allocated, bound, isSealed, namesAlone, lastParts } = impact;
     const { soleStates = [] } = impact;
+    const writes = question.allowDowntime ? undefined : await deps.writes();
     const reserved = await reservedBy();
     const { term, configuration } = replica.status();
     if (replica.mayAct() === null) return nobody(term);
@@ -119,6 +125,7 @@ export function createSafety(deps: SafetyDeps): Safety {
       isMember: isMember(configuration, peer),
       facts: deps.facts(),
       copies: impact,
+      writes,
       nameOf: (one) => directory.nameOf(one),
     });
     return {
@@ -171,11 +178,12 @@ export function createSafety(deps: SafetyDeps): Safety {
    * No edit relies on a member whose reservation is sealed. The edits between the first answer and
    * the seal need a second one. The member gives back a reservation that ends in a no.
    */
-  async function reserveStop(peer: PeerId, forMs: Ms, endMs: Ms): Promise<SafetyAnswer> {
+  async function reserveStop(question: SafetyQuestion, forMs: Ms, endMs: Ms) {
+    const { peer } = question;
     const askedIndex = deps.appliedIndex();
-    const first = await reserve(peer, forMs, () => answer(peer, Math.max(0, endMs - nowMs())));
+    const first = await reserve(peer, forMs, () => answer(question, Math.max(0, endMs - nowMs())));
     if (!first.reserved || !(await deps.sealStop(peer, askedIndex))) return first;
-    const second = await answer(peer, confirmMs);
+    const second = await answer(question, confirmMs);
     return second.acting && second.reasons.length === 0 ? first : second;
   }
 
@@ -195,11 +203,11 @@ export function createSafety(deps: SafetyDeps): Safety {
 
   /** Reservations are serialized, so the second request sees the first one's result. */
   function decide(question: SafetyQuestion): Promise<SafetyAnswer> {
-    const { peer, reserveMs, turnOnly, waitMs = waitMsOlder } = question;
-    if (reserveMs === undefined) return answer(peer, waitMs);
+    const { reserveMs, turnOnly, waitMs = waitMsOlder } = question;
+    if (reserveMs === undefined) return answer(question, waitMs);
     const endMs = nowMs() + waitMs;
     return exclusive(() =>
-      turnOnly ? reserveTurn(question, reserveMs) : reserveStop(peer, reserveMs, endMs),
+      turnOnly ? reserveTurn(question, reserveMs) : reserveStop(question, reserveMs, endMs),
     );
   }
 
@@ -223,8 +231,13 @@ export function createSafety(deps: SafetyDeps): Safety {
 
   const turn = { peer: self, waitMs: waitMsOlder, turnOnly: true, releasedByLeader: true };
   return {
-    ask: (peer, reserveMs, waitMs = waitMsUsual) =>
-      askLeader({ peer, waitMs, ...(reserveMs !== undefined && { reserveMs }) }),
+    ask: (peer, { reserveMs, waitMs = waitMsUsual, allowDowntime } = {}) =>
+      askLeader({
+        peer,
+        waitMs,
+        ...(reserveMs !== undefined && { reserveMs }),
+        ...(allowDowntime && { allowDowntime }),
+      }),
     askTurn: (reserveMs, prolongs = false) => askLeader({ ...turn, reserveMs, prolongs }),
   };
 }
@@ -250,9 +263,13 @@ async function verdictOf(
 }
 
 /** Why a member should not stop, for `/safe-to-stop`. */
-export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<StopVerdict> =>
-  verdictOf(safety.ask(peer, reserveMs), ({ reasons, reserved }) =>
-    reasons.length === 0 && reserveMs !== undefined && !reserved
+export const verdictOn = (
+  safety: Safety,
+  peer: PeerId,
+  terms: StopTerms = {},
+): Promise<StopVerdict> =>
+  verdictOf(safety.ask(peer, terms), ({ reasons, reserved }) =>
+    reasons.length === 0 && terms.reserveMs !== undefined && !reserved
       ? against('not-reserved', 'the leader runs a version without stop reservations')
       : null,
   );
@@ -276,7 +293,7 @@ export async function verdictOnTurn(
     const { reasons } = await verdictOf(asking, () => null);
     return reasons.filter(({ code }) => waitsFor(code));
   }
-  const reasons = await reasonsIn(safety.ask(peer, undefined, waitMsOlder));
+  const reasons = await reasonsIn(safety.ask(peer, { waitMs: waitMsOlder }));
   return { reasons: reasons.length > 0 ? reasons : await reasonsIn(safety.askTurn(reserveMs)) };
 }
 
@@ -293,8 +310,9 @@ function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): 
     : null;
 }
 
+/** Writes then need copies only on the members that stay. */
 export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<StopVerdict> =>
-  verdictOf(safety.ask(peer), objectionToLeaving);
+  verdictOf(safety.ask(peer, { allowDowntime: true }), objectionToLeaving);
 
 /** A pin may be below its minimum for a restart, but not for good. */
 export function reasonsAgainstLeaving({ reasons, pinsBound }: StopVerdict): StopVerdict['reasons'] {

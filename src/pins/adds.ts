@@ -1,4 +1,7 @@
-/** Stores content on this node and pins it, under the same rules as a pin by CID. */
+/**
+ * Stores content on this node, pins it under the same rules as a pin by CID, and waits for its
+ * copies.
+ */
 
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
@@ -10,9 +13,10 @@ import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
 import { temporaryName } from '../wire/pin-kind.ts';
-import { keepNames } from './added-names.ts';
+import { dateAgain, keepNames } from './added-names.ts';
 import { type PinDeps, plainWrite } from './api.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
+import { awaitStored, type Copied, type Waiting } from './holder-wait.ts';
 import { catchUpWithLeader } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
@@ -28,7 +32,9 @@ export const temporaryMs: Ms = 86_400_000;
 
 export type Content = { readonly entries: AsyncIterable<AddEntry> } | { readonly car: CarSource };
 
-export interface Upload extends Partial<Pick<AddOptions, 'bytesTotal' | 'profile' | 'replaces'>> {
+export interface Upload
+  extends Waiting,
+    Partial<Pick<AddOptions, 'bytesTotal' | 'profile' | 'replaces'>> {
   /** Nothing is stored without a pin, so with null the content gets one that lasts a day. */
   readonly fields: PinFields | null;
   readonly place: FieldPlace;
@@ -37,7 +43,8 @@ export interface Upload extends Partial<Pick<AddOptions, 'bytesTotal' | 'profile
   readonly idempotencyKey?: string | null;
 }
 
-export interface Added {
+/** `verified` is that of the root with the fewest copies. */
+export interface Added extends Copied {
   readonly task: string;
   /** The first root. */
   readonly item: AddedItem;
@@ -107,7 +114,10 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
   const placement = await placementBeforeUpload(deps, wanted, null);
   const isIndexed = upload.index && !keepsExisting && deps.search().isEnabled;
 
-  const plan: PlanAdd<Omit<Added, 'task' | 'item'>> = async (roots, attempt) => {
+  /** An existing pin keeps its rule, unless the request has one. */
+  let rules: RulePolicy['on'][] = [];
+
+  const plan: PlanAdd<Omit<Added, 'task' | 'item' | 'verified'>> = async (roots, attempt) => {
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
@@ -117,9 +127,11 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
     const planned = await (isNew
       ? planAsNew(deps, changes)
       : planChanges(deps, changes, plainWrite));
+    rules = planned.map(({ holds }) => placement.on ?? holds.pin?.on);
     const isRefused = planned.some(({ command }) => command instanceof AgentError);
     const asked = { key: idempotencyKey, attempt };
     const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
+    const dated = await dateAgain(deps, present(planned[0], 'the first plan').holds, givenName);
     const commandsOf = ({ cid, commands }: StoredRoot, at: number): SimpleCommand[] => [
       ...pinCommands(present(planned[at], 'the plan of a root'), at === 0 ? givenName : undefined),
       ...commands,
@@ -128,7 +140,7 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
     const formerName = planned[0]?.holds.pin?.name;
     const renamedFrom = formerName && (name ?? formerName) !== formerName ? formerName : undefined;
     return {
-      commands: repeat ? [repeat] : roots.flatMap(commandsOf),
+      commands: repeat ? [repeat] : [...roots.flatMap(commandsOf), ...dated],
       result: (index, value) => {
         // Only the pins' commands have results, and a repeated key gets those of the first entry.
         const { values } = value as { values: (Copies | null)[] };
@@ -144,5 +156,11 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
   const { task, item, result } = await ('car' in content
     ? deps.addCar(content.car, how, plan)
     : deps.add(content.entries, how, plan));
-  return { task, item, ...result };
+  const copied = await Promise.all(
+    result.roots.map(({ cid, min }, at) =>
+      awaitStored(deps, { cid, min, on: rules[at], isSmall: item.blocks === 1 }, upload),
+    ),
+  );
+  const counts = copied.flatMap(({ verified }) => verified ?? []);
+  return { task, item, ...result, verified: counts.length === 0 ? null : Math.min(...counts) };
 }

@@ -3,18 +3,21 @@
  * and a single change is a list of one.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import type { Holds } from '../catalog/holds.ts';
+import { withKept } from '../catalog/pin-request.ts';
 import { usersPinsIn } from '../catalog/query-records.ts';
 import { isNameReference, versionReferenceOf } from '../content/formats/name-reference.ts';
 import { commit, idempotencyOf, type Plan, type Propose } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
-import { temporaryName } from '../wire/pin-kind.ts';
+import { pinKindOf, temporaryName } from '../wire/pin-kind.ts';
+import { isSameRule } from '../wire/pin-rule.ts';
 import type { CatalogReader } from './api.ts';
 import {
   latestRead,
@@ -24,6 +27,15 @@ import {
   type Reading,
   type WriteOptions,
 } from './api.ts';
+import {
+  type Awaited,
+  answerWithoutWait,
+  awaitNamed,
+  type Copied,
+  isDemanded,
+  uncounted,
+  type Waiting,
+} from './holder-wait.ts';
 import { checkIndexing } from './indexing.ts';
 import { unpinnedCidOf } from './name-pins.ts';
 import { withNamePolicies } from './name-policies.ts';
@@ -54,10 +66,10 @@ export type Asked = { readonly cid: string; readonly expectedVersion?: LogIndex 
   | { readonly action: 'unpin' }
 );
 
-export interface ChangeOptions extends WriteOptions {
+export interface ChangeOptions extends WriteOptions, Waiting {
   /**
    * Each item stands alone, and a refusal is its result. Otherwise one refusal fails the call, and
-   * of several items with one CID the first counts.
+   * of several items with one CID the first counts. Such a list is an import, and does not wait.
    */
   readonly isPartial?: boolean;
   /** Has the pins indexed for search. */
@@ -66,7 +78,7 @@ export interface ChangeOptions extends WriteOptions {
   readonly request?: object;
 }
 
-interface Outcome extends Kept {
+interface Outcome extends Kept, Partial<Copied> {
   readonly refusal: AgentError | null;
 }
 
@@ -282,6 +294,34 @@ async function isOvertaken(deps: PinDeps, changes: readonly Change[]): Promise<b
   return false;
 }
 
+/** Whether the request changes a pin that was wanted before it, and so is about its settings. */
+function isSetting({ holds: { pin }, command }: Planned, { index }: Changed): boolean {
+  if (pin === null || command instanceof AgentError || command.type !== 'pin.put') return false;
+  if (pin.kind === 'state') return true;
+  // A repeat of the request that made the pin has that request's entry.
+  if (pinKindOf(pin) === 'upload' || pin.createdIndex === index) return false;
+  const after = withKept(command, pin);
+  const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
+  const isSame = fields.every((field) => isDeepStrictEqual(after[field], pin[field]));
+  return !isSame || !isSameRule(pin.on, after.on);
+}
+
+async function copiesOfChange(
+  deps: PinDeps,
+  planned: Planned,
+  changed: Changed,
+  options: ChangeOptions,
+): Promise<Copied> {
+  const { holds, command } = planned;
+  if (command instanceof AgentError || command.type !== 'pin.put') return uncounted;
+  const isForSearch = options.index === true && holds.pin !== null;
+  if (!isDemanded(options) && (isForSearch || isSetting(planned, changed))) return uncounted;
+  const { cid, min, on } = holds.pin === null ? command : withKept(command, holds.pin);
+  const answer = await answerWithoutWait(deps, cid, options);
+  return answer ?? awaitNamed(deps, { cid, min, on }, options);
+}
+
+/** A pin is answered once it has its copies, if a member has its content. */
 export async function changePins(
   deps: PinDeps,
   items: readonly Asked[],
@@ -289,6 +329,7 @@ export async function changePins(
 ): Promise<Changed> {
   const { isPartial = false, index: isIndexed = false, idempotencyKey: key } = options;
   let resolved = await resolveItems(deps, items, options);
+  let committed: readonly Planned[] = [];
   const names = resolved.changes.flatMap(({ ofName }) => ofName ?? []);
   if (isIndexed) checkIndexing(deps);
   const request = options.request ?? requestOf(items, resolved.changes);
@@ -318,6 +359,7 @@ export async function changePins(
 
   async function plan(attempt: number, beforeAttempt: () => Promise<void>): Promise<Plan<Changed>> {
     const planned = await planCurrent(attempt, beforeAttempt);
+    committed = planned;
     const { changes, marks, resultsOf } = resolved;
     if (isPartial) checkBacklog(deps, planned);
     const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
@@ -361,17 +403,25 @@ export async function changePins(
     commit(proposerOf(deps, options, request), (attempt) => plan(attempt, beforeAttempt)),
   );
   await markList();
-  return changed;
+  if (isPartial) return changed;
+  const waits = committed.map(
+    async (one) => [one.holds.cid, await copiesOfChange(deps, one, changed, options)] as const,
+  );
+  const copied = new Map(await Promise.all(waits));
+  const results = changed.results.map((one) =>
+    one.action === 'pin' ? { ...one, ...copied.get(one.cid) } : one,
+  );
+  return { ...changed, results };
 }
 
 /** Waits until the pin has its copies, since it may need blocks that only the old one keeps. */
 export async function unpinReplaced(
   deps: PinDeps,
-  { old, next }: { readonly old: CidText; readonly next: { cid: CidText; min: number } },
+  { old, next }: { readonly old: CidText; readonly next: Awaited },
   options: WriteOptions & { readonly waitMs: Ms; readonly signal: AbortSignal },
 ): Promise<void> {
   if (next.cid === old) return;
   const { waitMs, signal } = options;
-  await deps.waitForCopies({ cid: next.cid, min: next.min, timeoutMs: waitMs, signal });
+  await awaitNamed(deps, next, { waitMs, signal });
   await changePins(deps, [{ action: 'unpin', cid: old }], { ...options, idempotencyKey: null });
 }

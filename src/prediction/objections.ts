@@ -1,7 +1,7 @@
 /**
  * The policy of a planned stop: the others keep a quorum, another node can lead, every pin that the
- * member holds has enough verified copies elsewhere, and another member's daemon does the work of
- * its own. Each failed condition has its own reason code.
+ * member holds has enough verified copies elsewhere, new writes still get theirs, and another
+ * member's daemon does the work of its own. Each failed condition has its own reason code.
  */
 
 import type { CidText, PeerId } from '../base/brand.ts';
@@ -10,6 +10,7 @@ import { unknownCopyText } from '../wording/copy-text.ts';
 import { daemonTitle } from '../wording/daemon-text.ts';
 import type { Facts, Gone, Holding, Voter } from './facts.ts';
 import { type Outcome, outcomeOf, pinsOf } from './outcome.ts';
+import { shortagesOf, shortageText, type WriteFacts } from './writes.ts';
 
 export interface Objection {
   readonly code:
@@ -20,6 +21,8 @@ export interface Objection {
     | 'not-reported' // it has not yet reported its pins to the leader
     | 'rehashing' // the copies that would stay are still being re-hashed
     | 'pins' // pins would fall below their minimum
+    | 'writes' // too few other nodes could take the copies of a write
+    | 'writes-waiting' // the same, but only until members that are down have returned
     | 'last-daemon' // the same daemon serves on no other member
     | 'daemon-starting'; // the same, but another member's is starting or catching up
   readonly detail: string;
@@ -54,6 +57,8 @@ export interface StopQuestion {
   /** The facts of the election, from the leader's view. */
   readonly facts: Facts;
   readonly copies: Copies;
+  /** Left out if the asker accepts that writes fail. */
+  readonly writes?: WriteFacts | undefined;
   readonly nameOf: (peer: PeerId) => string;
 }
 
@@ -123,6 +128,14 @@ function objectionsOfCopies(copies: Copies, { belowMin }: Outcome): Objection[] 
   return objections;
 }
 
+function objectionsOfWrites({ peer, writes }: StopQuestion): Objection[] {
+  const shortages = writes === undefined ? [] : shortagesOf(writes, peer);
+  const worst = shortages.find(({ mayPass }) => !mayPass) ?? shortages[0];
+  if (worst === undefined) return [];
+  const detail = `writes would fail without it: ${shortageText(worst)}`;
+  return [{ code: worst.mayPass ? 'writes-waiting' : 'writes', detail }];
+}
+
 /** A stop can wait a moment, so it relies on no voter that still settles. */
 const settled = (voter: Voter): Voter =>
   voter.vote === 'settles' ? { ...voter, vote: 'none' } : voter;
@@ -133,7 +146,11 @@ export function objectionsToStop(question: StopQuestion): Objection[] {
   if (!question.isMember) return [{ code: 'not-a-member', detail: 'it is not a member' }];
   const strict = { ...facts, voters: facts.voters.map(settled), holdings: copies.held ?? [] };
   const outcome = outcomeOf(strict, [{ peer, part: 'agent' }]);
-  return [...objectionsOfVoters(question, outcome), ...objectionsOfCopies(copies, outcome)];
+  const ofVoters = objectionsOfVoters(question, outcome);
+  const ofWrites = ofVoters.some(({ code }) => code === 'quorum')
+    ? []
+    : objectionsOfWrites(question);
+  return [...ofVoters, ...objectionsOfCopies(copies, outcome), ...ofWrites];
 }
 
 /** As with a pin's copies, a stop needs another daemon only where the fleet has one. */

@@ -5,11 +5,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CidText, Ms } from '../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { ProblemError } from '../base/problem-error.ts';
+import { spanOf } from '../base/words.ts';
 import { createBatcher } from '../system/batcher.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
-import { unknownCopyText } from '../wording/copy-text.ts';
 
 /** How long the holders may delay their answer to the first question. */
 const firstWaitMs: Ms = 200;
@@ -26,31 +27,52 @@ const idleMsMax: Ms = 100;
 const apartShare = 1 / 20;
 /** From then on the leader is told of the wait, and soon replaces a holder that has failed. */
 const longMs: Ms = 3000;
+/** A new leader may lack a pin for a moment. One that lacks it for this long has removed it. */
+const missingMsMax: Ms = 3000;
+/** The search for content outside the cluster shows no progress. */
+const arrivalMsMax: Ms = 3_600_000;
 
 export interface WantedCopies {
   readonly cid: CidText;
   readonly min: number;
   /** Whether the content is small enough to have been sent ahead in one piece. */
   readonly isSmall?: boolean;
-  readonly timeoutMs: Ms;
-  readonly signal: AbortSignal;
+  /** The limit on the whole wait. */
+  readonly timeoutMs?: Ms | undefined;
+  /** The limit on the time in which no copy grows or becomes verified. */
+  readonly stallMs?: Ms | undefined;
+  /**
+   * For content of which no node may have a whole copy. `queued` ends the wait with no copies once
+   * that shows, and `arrives` gives the first copy an hour in place of `stallMs`.
+   */
+  readonly ifMissing?: 'queued' | 'arrives' | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
-export class CopiesTimeout extends AgentError {
+export class CopiesTimeout extends ProblemError {
   /** What the pin lacks. */
   readonly why: string;
-  constructor(cid: CidText, why: string) {
-    super('timeout', `${cid} is stored and pinned, but ${why}`);
+  /** `verified` is null if the leader has not told. */
+  constructor(facts: { readonly cid: CidText; readonly verified: number | null }, why: string) {
+    super('timeout', `${facts.cid} is pinned, but ${why}`, facts);
     this.why = why;
   }
 }
 
-/** Rejects with a `CopiesTimeout`, or with the signal's reason. */
-export type WaitForCopies = (wanted: WantedCopies) => Promise<void>;
+/**
+ * Resolves with the number of verified copies. Rejects with a `CopiesTimeout`, with the signal's
+ * reason, or with `unavailable` if the pin is removed.
+ */
+export type WaitForCopies = (wanted: WantedCopies) => Promise<number>;
 
 interface Wait extends WantedCopies {
-  readonly ended: PromiseWithResolvers<void>;
+  readonly ended: PromiseWithResolvers<number>;
   readonly begunMs: Ms;
+  /** How far each node's copy has come at best. A fetch that starts again must pass that. */
+  readonly reached: Map<PeerId, number>;
+  movedMs: Ms;
+  /** Since when the leader has lacked the pin, or null. */
+  missingMs: Ms | null;
   dueMs: Ms;
 }
 
@@ -61,15 +83,44 @@ type Described = CopiesAnswer['pins'][number];
 const verifiedOf = ({ copies }: Described): number =>
   copies.filter(({ verified }) => verified).length;
 
-/** Says why a pin lacks copies, as far as the leader's answer shows it. */
-function causesOf({ states }: Described, min: number, isPaused: boolean): string[] {
-  const causes = (states ?? [])
-    .filter(({ state }) => state !== 'vouched' && state !== 'proved')
-    .map(({ state, cause }) =>
-      cause === null ? `one is ${state}` : `one holder ${unknownCopyText(cause)}`,
-    );
-  if (states === undefined || states.length >= min) return causes;
-  return [...causes, isPaused ? 'the cluster is paused' : 'no further node takes a copy'];
+const hasCopyIn = (pin: Described | undefined, state: string): boolean =>
+  pin?.copies.some(({ status }) => status.state === state) ?? false;
+
+function noteProgress(wait: Wait, pin: Described | undefined, nowMs: Ms): void {
+  for (const { peerId, verified, status } of pin?.copies ?? []) {
+    const reached = verified ? Infinity : status.bytesDone + status.blocks;
+    if (reached <= (wait.reached.get(peerId) ?? 0)) continue;
+    wait.reached.set(peerId, reached);
+    wait.movedMs = nowMs;
+  }
+}
+
+/** `after` says which limit has passed. The leader's own count is towards `max`, and is cut. */
+function timeoutOf({ cid, min }: Wait, pin: Described | undefined, after: string): CopiesTimeout {
+  const verified = pin === undefined ? null : verifiedOf(pin);
+  const seen = verified ?? 'the leader has not told how many';
+  const causes = pin?.why?.replace(/^[^:]*/, '').replace(/\.$/, '') ?? '';
+  const why = `${after}, ${seen} of its ${min} copies are verified${causes}`;
+  return new CopiesTimeout({ cid, verified }, why);
+}
+
+/** The end of the wait: its verified copies or its failure. null while it goes on. */
+function outcomeOf(wait: Wait, pin: Described | undefined, nowMs: Ms): number | AgentError | null {
+  const { cid, timeoutMs = Infinity, stallMs = Infinity, ifMissing } = wait;
+  const verified = pin === undefined ? 0 : verifiedOf(pin);
+  if (verified >= wait.min) return verified;
+  if (nowMs - (wait.missingMs ?? nowMs) >= missingMsMax)
+    return new AgentError('unavailable', `${cid} was unpinned before it had its copies`);
+  const hadCopy = [...wait.reached.values()].includes(Infinity);
+  const patienceMs =
+    !hadCopy && ifMissing === 'arrives' ? Math.max(stallMs, arrivalMsMax) : stallMs;
+  const isStalled = nowMs - wait.movedMs >= patienceMs;
+  const isNowhere =
+    hasCopyIn(pin, 'unavailable') || (isStalled && pin !== undefined && !hasCopyIn(pin, 'failed'));
+  if (!hadCopy && ifMissing === 'queued' && isNowhere) return 0;
+  if (isStalled) return timeoutOf(wait, pin, `after ${spanOf(patienceMs)} without progress`);
+  if (nowMs - wait.begunMs < timeoutMs) return null;
+  return timeoutOf(wait, pin, `after ${Math.round(timeoutMs)} ms`);
 }
 
 /** `askLeader` gives null if no leader answers. */
@@ -81,27 +132,24 @@ export function createCopyWaits(
   let isRunning = false;
 
   /** `pin` is undefined if the leader has not told. Returns whether the wait has ended. */
-  function judge(wait: Wait, pin: Described | undefined): boolean {
+  function judge(wait: Wait, pin: Described | undefined, isLeaders: boolean): boolean {
     const nowMs = performance.now();
-    const waitedMs = nowMs - wait.begunMs;
-    wait.dueMs = nowMs + Math.min(apartMsMax, waitedMs * apartShare);
-    if (pin !== undefined && verifiedOf(pin) >= wait.min) wait.ended.resolve();
-    else if (wait.signal.aborted) wait.ended.reject(wait.signal.reason);
-    else if (waitedMs < wait.timeoutMs) return false;
-    else {
-      const seen = pin === undefined ? 'the leader has not told how many' : verifiedOf(pin);
-      const limitMs = Math.round(wait.timeoutMs);
-      const count = `after ${limitMs} ms, ${seen} of its ${wait.min} copies are verified`;
-      const why = [count, ...(pin ? causesOf(pin, wait.min, isPaused()) : [])].join('; ');
-      wait.ended.reject(new CopiesTimeout(wait.cid, why));
-    }
+    wait.dueMs = nowMs + Math.min(apartMsMax, (nowMs - wait.begunMs) * apartShare);
+    wait.missingMs = isLeaders && pin === undefined ? (wait.missingMs ?? nowMs) : null;
+    noteProgress(wait, pin, nowMs);
+    const outcome = outcomeOf(wait, pin, nowMs);
+    if (typeof outcome === 'number') wait.ended.resolve(outcome);
+    else if (wait.signal?.aborted) wait.ended.reject(wait.signal.reason);
+    else if (outcome === null) return false;
+    else wait.ended.reject(outcome);
     return true;
   }
 
   async function ask(due: readonly Wait[], how: Question): Promise<void> {
     const answer = await askLeader([...new Set(due.map(({ cid }) => cid))], how);
     const pins = new Map(answer?.pins.map((pin) => [pin.cid, pin]));
-    for (const wait of due) if (judge(wait, pins.get(wait.cid))) waits.delete(wait);
+    const isLeaders = answer?.leads === true;
+    for (const wait of due) if (judge(wait, pins.get(wait.cid), isLeaders)) waits.delete(wait);
   }
 
   async function run(): Promise<void> {
@@ -140,12 +188,14 @@ export function createCopyWaits(
   return async (wanted) => {
     if (waits.size >= waitsMax) {
       const why = `${waitsMax} adds wait for their copies already`;
-      throw new CopiesTimeout(wanted.cid, why);
+      throw new CopiesTimeout({ cid: wanted.cid, verified: null }, why);
     }
-    const ended = Promise.withResolvers<void>();
-    const wait = { ...wanted, ended, begunMs: performance.now(), dueMs: Infinity };
+    const ended = Promise.withResolvers<number>();
+    const begunMs = performance.now();
+    const times = { begunMs, movedMs: begunMs, missingMs: null, dueMs: Infinity };
+    const wait: Wait = { ...wanted, ...times, ended, reached: new Map() };
     waits.add(wait);
-    if (wanted.isSmall && wanted.timeoutMs > firstWaitMs)
+    if (wanted.isSmall && (wanted.timeoutMs ?? Infinity) > firstWaitMs)
       void askFirst(wait).then(() => poll(wait));
     else poll(wait);
     return ended.promise;

@@ -287,6 +287,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     wallMs: () => deps.clock.wallMs(),
     repairGraceMs: () => deps.config.timing.repairGraceMs,
     shortRule: () => deps.config.alerts.rules['under-replicated'],
+    copiesMin: () => deps.config.replication.min,
     alerts: deps.alerts,
   });
 

@@ -26,6 +26,7 @@ export interface SituationDeps {
   readonly wallMs: () => Ms;
   readonly repairGraceMs: () => Ms;
   readonly shortRule: () => NonNullable<Situation['shortRule']>;
+  readonly copiesMin: () => number;
   readonly alerts: () => readonly Alert[];
 }
 
@@ -133,6 +134,7 @@ export function createSituationReader(
       pause: paused && { by: paused.owner, reason: paused.reason, forMs: ageOf(paused.sinceMs) },
       repairGraceMs: deps.repairGraceMs(),
       shortRule: deps.shortRule(),
+      copiesMin: deps.copiesMin(),
       replication: page.replication,
       alerts: deps
         .alerts()

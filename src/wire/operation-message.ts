@@ -31,6 +31,8 @@ export const safetySchema = z.looseObject({
   prolongs: z.boolean().optional(),
   /** With `turnOnly`: the member has no vote, and will send `stop-release`. Since 0.7. */
   releasedByLeader: z.boolean().optional(),
+  /** That writes would fail is no reason. Since 0.8. */
+  allowDowntime: z.boolean().optional(),
   /** How long the leader may wait for copies that are being made or re-hashed. */
   waitMs: z.number().min(0).max(60_000).optional(),
 });

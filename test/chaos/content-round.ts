@@ -8,6 +8,7 @@
  *
  * The profile `drains` has drains in place of damage, because a drain can't know of unnoticed damage.
  */
+import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -37,6 +38,10 @@ type Name = keyof typeof engines;
 const names = Object.keys(engines) as Name[];
 const keptMax = 8;
 const burstFiles = 64;
+/** Large enough that its copies take longer than a kill. */
+const freshBytes = 16_000_000;
+/** An agent may write into a wiped store for a moment. */
+const wipeNoticedMs = 30_000;
 const drainEditors = 3;
 const minUsual = 2;
 const settleMsMax = 150_000;
@@ -89,6 +94,7 @@ const findings: string[] = [];
 const faults: Record<string, number> = {};
 const answers: Record<string, number> = {};
 let acknowledged = 0;
+let wipedMs = -Infinity;
 /** The nodes that a fault has stopped, and will start again. */
 const stopped = new Set<Name>();
 const ends: EndRecord[] = [];
@@ -228,6 +234,7 @@ async function damage(): Promise<void> {
   ) {
     say(`the store of ${name} is wiped`);
     count(faults, 'store wiped');
+    wipedMs = performance.now();
     const folder = join(cluster.node(name).data, 'content', prng.pick(['', 'blocks']));
     return rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
   }
@@ -316,14 +323,35 @@ async function drain(): Promise<void> {
   });
 }
 
+/** Kills a node at the moment at which it acknowledges new content. Returns whether it did. */
+async function loseAnswerer(): Promise<boolean> {
+  if (performance.now() - wipedMs < wipeNoticedMs) return false;
+  const name = anyRunning();
+  const body = { type: 'application/octet-stream', data: randomBytes(freshBytes) };
+  const text = await call('POST', '/v1/content?name=fresh', body, name);
+  if (text === null || stopped.has(name)) return false;
+  acknowledged += 1;
+  const { cid } = JSON.parse(text) as { cid: string };
+  await whileStopped(name, async () => {
+    say(`${name} has just answered, and is lost`);
+    count(faults, 'the node that has just answered is lost');
+    const others = names.filter((other) => other !== name);
+    if (others.every((other) => blocksOf(cid, [storeOf(other)]) === null))
+      findings.push(`lost: ${name} acknowledged ${cid}, and no other node has it`);
+  });
+  await call('DELETE', `/v1/pins/${cid}?confirmMany=true`);
+  return true;
+}
+
 async function act(): Promise<void> {
-  const kind = prng.int(13);
+  const kind = prng.int(14);
   if (kept.size >= keptMax || (kind < 2 && kept.size > 2)) await remove(prng.pick([...kept]));
   else if (kind < 3 && removed.size > 0) await add(prng.pick([...removed.values()]).folder);
   else if (kind < 4 && kept.size > 0) await add(prng.pick([...kept.values()]).folder);
   else if (kind < 7) await (round.hasDrains ? drain() : damage());
   else if (kind < 8) await addBurst();
   else if (kind < 10) await add(await folders.next());
+  else if (kind < 11) await loseAnswerer();
   else await editFile();
 }
 
@@ -451,6 +479,7 @@ async function play(): Promise<number> {
   }
   await killing;
   if (round.predictions) await predictUnderEdits(round.predictions);
+  await insist('a node is lost at its answer', loseAnswerer);
   // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
   await addEverywhere(await folders.next({ hasTwoCodecs: true }));
   const base = await folders.next({ hasTwoCodecs: true, isWide: true });

@@ -75,7 +75,6 @@ export async function createName(cluster: Cluster): Promise<void> {
   const node = cluster.nodes[0] as ChaosNode;
   const car = { body: await carOf(untouched), headers: { 'content-type': carType } };
   await insist(cluster, node, `POST ${namePath}/content?index=false`, car);
-  // Unlike a sync, an edit waits for the copies.
   await insist(cluster, node, `PUT ${namePath}/files/few/first?timeoutMs=60000`, { body: 'first' });
 }
 

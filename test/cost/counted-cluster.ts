@@ -58,8 +58,7 @@ export async function createCountedCluster(options: Partial<ClusterOptions> = {}
     return {
       'a put': () => s3(`PUT /bucket/new/${++serial}`, newFile()),
       'a log write': () => writeAt(leader),
-      'an add': () =>
-        succeeds(send(api, 'POST /v1/content?name=file&wait=true', { body: newFile() })),
+      'an add': () => succeeds(send(api, 'POST /v1/content?name=file', { body: newFile() })),
       'a get': () => s3(`GET /bucket/listed/${++serial % listedObjects}`),
       'a page of a listing': () => s3('GET /bucket?list-type=2&prefix=listed%2F'),
     };

@@ -60,9 +60,11 @@ test('two machines and a witness survive the loss of one, and the witness holds 
   const cid = await addFile(it, 'master-1', 2, 3);
   await copiesWhere(it, cid, 'on both machines', (on) => on.length === 2);
   for (const name of ['master-1', 'worker-1']) {
-    const url = `${it.node(name).url}/safe-to-stop`;
+    const url = `${it.node(name).url}/safe-to-stop?allowDowntime=true`;
     const seen = async () => (await fetch(url)).json();
     await until(`${name} may stop`, () => getJson(url), { deadlineMs: 60_000, seen });
+    const plain = await (await fetch(`${it.node(name).url}/safe-to-stop`)).json();
+    expect(plain).toMatchObject({ safe: false, reasons: [{ code: 'writes' }] });
   }
 });
 

@@ -161,18 +161,19 @@ test('every node is safe to stop while adds go on at all of them', async () => {
 
 test('64 adds at once are all taken, and each answer comes after its copies', async () => {
   const addAndCount = async (bytes: number) => {
-    const cid = await add('master-2', randomBytes(bytes), 'min=2&max=2&index=false&wait=true');
+    const cid = await add('master-2', randomBytes(bytes), 'min=2&max=2&index=false');
     return names.filter((name) => isWhole(name, cid)).length;
   };
   const sizes = Array.from({ length: 64 }, (_, i) => (i % 2 === 0 ? 1000 : 100_000));
   expect((await Promise.all(sizes.map(addAndCount))).filter((copies) => copies < 2)).toEqual([]);
 });
 
-test('an add that waits for more copies than there are nodes ends with 504, and stays', async () => {
-  const path = '/v1/content?name=file&min=4&wait=true&waitMs=1s';
-  const { status, text } = await call('master-1', 'POST', path, randomBytes(100));
-  expect(status).toBe(504);
-  const { cid, detail } = JSON.parse(text);
-  expect(detail).toMatch(new RegExp(`${cid} is stored and pinned, but .* of its 4 copies`));
-  expect(await pinOf(cluster, 'master-1', cid)).toMatchObject({ min: 4 });
+test('an add for which the other nodes have no room ends with 504, and its pin stays', async () => {
+  const path = '/v1/content?name=file&index=false&waitMs=2s';
+  const { status, text } = await call('master-1', 'POST', path, randomBytes(96 * mebibyte));
+  const { cid, verified, detail } = JSON.parse(text);
+  expect([status, verified], text).toEqual([504, 1]);
+  expect(detail).toMatch(new RegExp(`${cid} is pinned, but .* 1 of its 2 copies are verified`));
+  expect(await pinOf(cluster, 'master-1', cid)).toMatchObject({ min: 2 });
+  expect(names.filter((name) => isWhole(name, cid))).toEqual(['master-1']);
 });

@@ -73,7 +73,7 @@ test('an add outlives a holder that is killed, which gets its copy when it retur
 
 test('a wait for exactly two copies outlives a frozen holder', async () => {
   const add = async (): Promise<string> => {
-    const query = 'name=file&min=2&max=2&wait=true&waitMs=40000';
+    const query = 'name=file&min=2&max=2';
     const response = await fetch(`${cluster.node('master-1').url}/v1/content?${query}`, {
       method: 'POST',
       headers: {

@@ -26,5 +26,5 @@ test('100 adds behind NAT get their two copies', (context) =>
 test('a large put succeeds under the send limit, and no repair begins', (context) =>
   runInLab(context, 'sendLimit', { megabytes: 8 }));
 
-test('adds with wait far from the leader get their copies', (context) =>
+test('adds far from the leader get their copies', (context) =>
   runInLab(context, 'farAdd', { adds: 10 }));

@@ -56,18 +56,19 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('one node says what it cannot hold, and its gateway outlives a restart and shows elsewhere', async () => {
+test('one node is content with one copy, and its gateway outlives a restart and shows elsewhere', async () => {
   await on('m1', 'init', '--name', 'm1', '--rank', '4');
   const stop = start('m1', ['agent', ...portFlags(0), '--gateway-port', `${gatewayPort}`]);
   await leads();
   const site = join(folder, 'site');
   mkdirSync(site);
   writeFileSync(join(site, 'a.txt'), 'walrus');
-  const short = await on('m1', 'sync', site, 'site', '--public', '--wait');
-  expect(short).toMatchObject({ exit: 9, err: expect.stringContaining('2 copies need 2') });
-  const [, remedy = ''] = /`bellwether (name set site --min 1)`/.exec(short.err) ?? [];
-  expect(await on('m1', ...remedy.split(' '))).toMatchObject({ exit: 0 });
+  const synced = await on('m1', 'sync', site, 'site', '--public');
+  expect(synced).toMatchObject({ exit: 0, out: expect.stringContaining('1 copy verified') });
   expect(await on('m1', 'sync', site, 'site', '--wait')).toMatchObject({ exit: 0 });
+  const pin = jsonOf(await on('m1', 'pin', 'status', '@site', '--json'));
+  expect(pin).toMatchObject({ min: 2, verified: 1 });
+  expect((await on('m1', 'status')).out).not.toContain('fewer copies');
 
   await on('m1', 'pause');
   writeFileSync(join(folder, 'b.txt'), 'narwhal');

@@ -26,6 +26,13 @@ test('a witness with a full disk stops counting, and counts again with room', as
     return indexes[0] === indexes[25];
   }
   await expect.poll(rests, deadline).toBe(true);
+  // The other master alone could not give a write its two copies.
+  const stop = ['safe-to-stop', '--url', cluster.node('master-2').url];
+  const refused = await runCommand(cluster.program, [...stop, '--wait']);
+  expect(refused).toMatchObject({ exit: 9, err: expect.stringContaining('writes would fail') });
+  const accepted = await runCommand(cluster.program, [...stop, '--wait', '--allow-downtime']);
+  expect(accepted).toMatchObject({ exit: 0 });
+
   const witness = cluster.node('witness-1');
   const disk = pathInside(witness.pid() ?? 0, witness.data);
   fill(disk, 0);
@@ -34,8 +41,9 @@ test('a witness with a full disk stops counting, and counts again with room', as
   const incident = { severity: 'critical', nodes: ['witness-1'] };
   const incidents = async () => (await status())?.incidents;
   await expect.poll(incidents, deadline).toContainEqual(expect.objectContaining(incident));
-  const stop = ['safe-to-stop', '--url', cluster.node('master-2').url];
-  expect(await runCommand(cluster.program, stop)).toMatchObject({ exit: 9 });
+  expect(await runCommand(cluster.program, [...stop, '--allow-downtime'])).toMatchObject({
+    exit: 9,
+  });
 
   // The leader keeps its lease, since full voters answer its heartbeats.
   const second = cluster.node('master-2');

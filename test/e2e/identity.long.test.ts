@@ -158,13 +158,15 @@ test('role set: a worker becomes a master while it runs, the leader a leecher, o
     processes.set(name, run('join', token.out.trim(), '--name', name, ...place.flags));
     await settled(place.url, processes.size);
   }
-  const set = (at: Machine, name: string, role: string) =>
-    runCommand(program, ['role', 'set', name, role, '--json', ...ask(at)]);
+  const set = (at: Machine, name: string, role: string, ...flags: string[]) =>
+    runCommand(program, ['role', 'set', name, role, ...flags, '--json', ...ask(at)]);
 
   // The only master stays one, and nobody else can decide about roles.
   const only = await set(m1, 'm1', 'worker');
   expect([only.exit, only.err + only.out]).toEqual([4, expect.stringContaining('only master')]);
   expect((await set(w1, 'w2', 'leecher')).exit).toBe(6);
+  const third = await set(m1, 'w2', 'leecher');
+  expect([third.exit, third.err]).toEqual([4, expect.stringContaining('two voters would be left')]);
 
   expect(jsonOf(await set(m1, 'w1', 'master'))).toMatchObject({ changed: true, was: 'worker' });
   await memberOn(
@@ -187,7 +189,7 @@ test('role set: a worker becomes a master while it runs, the leader a leecher, o
   expect(jsonOf(await set(m1, 'l1', 'worker'))).toMatchObject({ changed: true });
   const gone = processes.get('w2');
   if (gone) await end(gone, 'SIGKILL');
-  expect(jsonOf(await set(m1, 'w2', 'leecher'))).toMatchObject({ changed: true });
+  expect(jsonOf(await set(m1, 'w2', 'leecher', '--force'))).toMatchObject({ changed: true });
   expect(jsonOf(await set(m1, 'w2', 'leecher'))).toMatchObject({ changed: false });
   run('agent', ...w2.flags);
   await memberOn(
@@ -205,7 +207,7 @@ test('role set: a worker becomes a master while it runs, the leader a leecher, o
   const leader = before.election.leader?.name === 'm1' ? m1 : w1;
   const name = leader === m1 ? 'm1' : 'w1';
   const other = leader === m1 ? w1 : m1;
-  const moved = jsonOf(await set(other, name, 'leecher'));
+  const moved = jsonOf(await set(other, name, 'leecher', '--force'));
   expect(moved).toMatchObject({ changed: true, was: 'master', handedOver: true });
   await memberOn(
     leader,

@@ -54,6 +54,8 @@ interface Operation {
 
 const copiesOf = ({ min }: Cell): string => `min=${min}&max=${nodes.length}`;
 const limitOf = ({ timeoutMs }: Cell): string => `timeoutMs=${timeoutMs}`;
+/** The default, unless a refusal is due, for which that would wait a minute. */
+const waitOf = ({ timeoutMs }: Cell): string => (timeoutMs < 60_000 ? `waitMs=${timeoutMs}` : '');
 const nameRoot = ({ name }: Cell, node: NodeName): Promise<string> => rootOf(node, name);
 const hasFile = (path: string) => async (cell: Cell, node: NodeName) =>
   (await read(node, `@${cell.name}/${path}`)) === cell.text;
@@ -100,14 +102,14 @@ const s3Of = ({ endpoint, key }: Cell) => ({
 });
 
 const operations: Record<string, Operation> = {
-  add: {
+  'add without its wait': {
     run: (cell) => add(cell, 'wait=false'),
     isDone: isPinned,
     stores: ({ cid }) => cid,
     limitMs: 30_000,
   },
-  'add and wait': {
-    run: (cell) => add(cell, `wait=true&waitMs=${cell.timeoutMs}`),
+  add: {
+    run: (cell) => add(cell, waitOf(cell)),
     isDone: isPinned,
     stores: ({ cid }) => cid,
     awaitsCopies: true,
@@ -117,21 +119,27 @@ const operations: Record<string, Operation> = {
   pin: {
     prepare: (cell) => makeVersion(cell, 'file'),
     run: (cell) =>
-      ask(cell.endpoint, `PUT /v1/pins/${cell.cid}?${limitOf(cell)}`, { body: { min: cell.min } }),
+      ask(cell.endpoint, `PUT /v1/pins/${cell.cid}?${limitOf(cell)}&${waitOf(cell)}`, {
+        body: { min: cell.min },
+      }),
     isDone: isPinned,
     stores: ({ cid }) => cid,
+    awaitsCopies: true,
+    commitsFirst: true,
   },
   unpin: {
-    prepare: (cell) => add(cell, 'wait=true').then(() => copied(cell.cid, nodes.length)),
+    prepare: (cell) => add(cell, '').then(() => copied(cell.cid, nodes.length)),
     run: (cell) =>
       ask(cell.endpoint, `DELETE /v1/pins/${cell.cid}?confirmMany=true&${limitOf(cell)}`),
     isDone: async (cell, node) => !(await isPinned(cell, node)),
   },
   sync: {
     prepare: makeName,
-    run: (cell) => sync(cell.endpoint, cell.name, { new: cell.text }, limitOf(cell)),
+    run: (cell) =>
+      sync(cell.endpoint, cell.name, { new: cell.text }, `${limitOf(cell)}&${waitOf(cell)}`),
     isDone: hasFile('new'),
     stores: nameRoot,
+    awaitsCopies: true,
   },
   put: {
     prepare: makeName,
@@ -352,7 +360,7 @@ async function run(state: State, one: Case): Promise<void> {
   // kubo's errors have no codes.
   const isUnknown = /outcome-unknown|may (or may not|still)/.test(answer.text);
   if (isUnknown) expect.soft(refusal, said).toBe('quorum');
-  else one.isDone = operation.commitsFirst === true && /stored and pinned/.test(answer.text);
+  else one.isDone = operation.commitsFirst === true && /is pinned, but/.test(answer.text);
 }
 
 async function checkCopiesAtAnswer({ title, operation, cell }: Case): Promise<void> {

@@ -146,9 +146,12 @@ test("every node reports a failed election, from its candidates' ballots", async
 test('a pause survives the restart of everybody, and any node ends it', async () => {
   const names = ['master-1', 'worker-1', 'worker-2'];
   const it = await startCluster(names, 3);
+  const cid = await addFile(it, 'worker-1', 1, 1);
+  const isPlaced = async () => (await pinOf(it, 'worker-1', cid))?.allocations.length === 1 || null;
+  await until('it has its holder', isPlaced, { deadlineMs: 60_000 });
   const paused = await command(it, 'worker-1', 'pause', '--reason', 'racks', '--for', '2h');
   expect(paused.exit, paused.err).toBe(0);
-  const cid = await addFile(it, 'worker-1', 2, 3);
+  expect((await command(it, 'worker-1', 'pin', 'add', cid, '--min', '2')).exit).toBe(0);
   await it.signal('master-1', 'SIGKILL');
   await it.leader();
   for (const name of ['worker-1', 'worker-2']) await it.signal(name, 'SIGKILL');
@@ -161,13 +164,13 @@ test('a pause survives the restart of everybody, and any node ends it', async ()
     { deadlineMs: 30_000 },
   );
   expect(seen.reason).toBe('racks');
-  // The plan has been round with full reports, and nothing was allocated.
+  // The plan has been round with full reports, and no further copy was allocated.
   await until(
     'the leader plans',
     async () => ((await it.status('master-1'))?.replication?.pins === 1 ? true : null),
     { deadlineMs: 60_000 },
   );
-  expect((await pinOf(it, 'worker-2', cid))?.allocations).toEqual([]);
+  expect((await pinOf(it, 'worker-2', cid))?.allocations).toHaveLength(1);
   expect((await command(it, 'worker-2', 'resume')).exit).toBe(0);
   await until(
     'what was held up is done',

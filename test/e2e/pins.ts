@@ -18,8 +18,10 @@ export async function addFile(
   min: number,
   max: number,
   bytes = 50_000,
+  { wait }: { readonly wait?: boolean } = {},
 ): Promise<string> {
-  const response = await fetch(`${of.node(name).url}/v1/content?name=file&min=${min}&max=${max}`, {
+  const query = `name=file&min=${min}&max=${max}${wait === undefined ? '' : `&wait=${wait}`}`;
+  const response = await fetch(`${of.node(name).url}/v1/content?${query}`, {
     method: 'POST',
     headers: {
       authorization: `Bearer ${of.token(name)}`,

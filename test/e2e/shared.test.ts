@@ -19,3 +19,5 @@ describe('frequent versions', async () => void (await import('./shared/frequent-
 describe('publishing', async () => void (await import('./shared/publish.ts')));
 // Last, because its many pins would crowd the others' listings.
 describe('fresh reads', async () => void (await import('./shared/fresh-reads.ts')));
+// Its large files would fill the listings that the others read.
+describe('copies at the answer', async () => void (await import('./shared/answered-copies.ts')));

@@ -23,3 +23,19 @@ test('added-names-1 opens from its log and from its snapshot', () => {
       { cid, name: 'jan.txt' },
     ]);
 });
+
+test('added-again-1 has the pin that was added again as the newest of its name', () => {
+  const file = join(import.meta.dirname, '../fixtures/formats/added-again-1/added-again.json');
+  const { name, cid, other, chunks } = readJson(file) as Record<
+    'name' | 'cid' | 'other',
+    string
+  > & {
+    chunks: string[];
+  };
+  const { catalog, db } = createBench();
+  catalog.restore(chunks.map((chunk) => Buffer.from(chunk, 'base64')));
+  expect(queries['pins.sorted'](db, { name, sort: 'date', descending: true }).pins).toMatchObject([
+    { cid, createdAtMs: 3000 },
+    { cid: other, createdAtMs: 2000 },
+  ]);
+});

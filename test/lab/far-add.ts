@@ -17,13 +17,13 @@ export function farAdd({ adds }: { adds: number }): Promise<void> {
       // Longer than a near node keeps the leader's list of takers.
       await wait(1500);
       const beganMs = performance.now();
-      const request = 'POST /v1/content?name=small&min=2&max=2&wait=true';
+      const request = 'POST /v1/content?name=small&min=2&max=2';
       const cid = await upload(sites, 'worker-1', request, randomBytes(1000));
       times.push(Math.round(performance.now() - beganMs));
       equal(holdersOf(sites, cid).length, 2);
       const pin = await (await ask('worker-1', `/v1/pins/${cid}`)).json();
       equal((pin as { allocations: string[] }).allocations.length, 2);
     }
-    console.log(`adds with wait: ${times.join(', ')} ms`);
+    console.log(`adds: ${times.join(', ')} ms`);
   });
 }

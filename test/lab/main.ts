@@ -7,8 +7,9 @@ import { farAdd } from './far-add.ts';
 import { behindNat, sendLimit } from './home.ts';
 import { largeWrite } from './large-write.ts';
 import { leecherReads } from './leecher-reads.ts';
+import { lostAdder } from './lost-adder.ts';
 
-const scenarios = { largeWrite, leecherReads, behindNat, sendLimit, farAdd, busyName };
+const scenarios = { lostAdder, largeWrite, leecherReads, behindNat, sendLimit, farAdd, busyName };
 export type Scenarios = typeof scenarios;
 
 const [name, argument = 'null'] = process.argv.slice(2);

@@ -39,7 +39,7 @@ export function explainFailure(thrown: unknown): unknown {
 }
 
 /** A `not-found`, with the applied index of the node that answered. */
-export type Missing = Problem & { readonly appliedIndex: number };
+export type Missing = Omit<Problem, 'cid'> & { readonly appliedIndex: number };
 
 /** For `catch`: returns a `not-found` problem, and rethrows any other error. */
 export function asMissing(thrown: unknown): Missing {

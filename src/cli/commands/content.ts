@@ -16,7 +16,15 @@ import { symlinkTarget } from '../../content/formats/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
+import {
+  type FindPin,
+  hasCopies,
+  pinSince,
+  verifiedText,
+  wantedText,
+  warnOfTooFewNodes,
+  withCopies,
+} from '../copies.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
@@ -28,8 +36,8 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, parseWholeNumber, repeated } from '../option-values.ts';
-import { contentAt, rootOfVersion, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
-import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
+import { contentAt, rootOfVersion, withNewestPin } from '../pin-name.ts';
+import { ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
 import { createProgressBar } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
 import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
@@ -37,13 +45,14 @@ import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapText } from '../terminal.ts';
 import { unpreservedText } from '../unpreserved.ts';
-import { type UploadOptions, upload, uploadCars, uploadStream } from '../upload.ts';
-import { wantedText } from './pin.ts';
+import { pinNameOf, type UploadOptions, upload, uploadCars, uploadStream } from '../upload.ts';
 import { markAsAsked } from './public.ts';
 
 const hiddenShownMax = 20;
 /** How long the answering node may take to apply the pin of an add. */
 const appliedMsMax = 10_000;
+/** An upload that has sent nothing for this long has probably been stored. */
+const idleMs = 500;
 
 /** Whether the profile is meant to produce the same CID as kubo. */
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
@@ -95,7 +104,8 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
     if (options.public && !how.car) guardStream(context, added.cid, added.name, secret());
     return added;
   }
-  await store(context, path, tree, tree ? (how) => upload(client, path, tree, how) : sendInput);
+  const send: Send = tree ? (how) => upload(client, path, tree, how) : sendInput;
+  await store(context, { title: path, path }, tree, send);
 }
 
 /** Files that each hold whole DAGs of their own get a pin name each. Others are one import. */
@@ -121,45 +131,63 @@ async function addCars(context: Context, files: readonly [string, Tree][]): Prom
   const bytes = files.reduce((sum, [, tree]) => sum + tree.bytes, 0);
   const ordered = [...paths.slice(done), ...paths.slice(0, done)];
   const send: Send = (how) => uploadCars(client, ordered, { ...how, ...roots });
-  await store(context, plural(paths.length, 'file'), { bytes, hidden: [] }, send);
+  const source = { title: plural(paths.length, 'file'), path: ordered[0] ?? '' };
+  await store(context, source, { bytes, hidden: [] }, send);
+}
+
+/** Only the answer has the CID. Until then, the pin is the newest of its name that lacks copies. */
+function pinOfUpload(client: Client, name: string, isSending: () => boolean): FindPin {
+  let found: string | undefined;
+  return async (signal) => {
+    if (isSending()) return null;
+    const newest = { name, sort: 'date', descending: true, limit: 1 } as const;
+    const cid = found ?? (await client.listFiles(newest, { signal })).pins[0]?.cid;
+    const pin = cid === undefined ? null : await client.getPin({ cid }, { signal });
+    if (pin !== null && !hasCopies(pin)) found = cid;
+    return pin;
+  };
 }
 
 /** Runs an upload with its progress, labels and wait, and prints the result. */
 async function store(
   context: Context,
-  title: string,
+  { title, path }: { readonly title: string; readonly path: string },
   tree: Pick<Tree, 'bytes' | 'hidden'> | null,
   send: Send,
 ): Promise<void> {
   const { client, io, options, print } = context;
-  const limitMs = waitLimitMs(options);
   const progress = createProgressBar(io, title, tree?.bytes ?? null);
   const { name, min, max, profile, car, root, index } = options as UploadOptions;
   const rule = ruleFieldsOf(options);
-  const how = { name, min, max, rule, profile, car, root, index, onBytes: progress.add };
-  const added = await send(how).finally(progress.end);
+  let sentMs = performance.now();
+  const onBytes = (count: number): void => {
+    sentMs = performance.now();
+    progress.add(count);
+  };
+  const how = { name, min, max, rule, profile, car, root, index, onBytes };
+  const isSending = (): boolean => performance.now() - sentMs < idleMs;
+  const added = await withCopies(context, {
+    send: (wait) => send({ ...how, wait }),
+    find: pinOfUpload(client, name ?? pinNameOf(path), isSending),
+  }).finally(progress.end);
   // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
   if (added.renamedFrom !== undefined) {
     const names = clean(`'${added.renamedFrom}' and '${added.name}'`);
     io.err(`bellwether: ${names} have the same content, and share one pin\n`);
   }
-  if (!context.json && added.name && roots.length === 1) await warnOfNewerPin(context, added);
   if (options.label !== undefined)
     await addLabels(client, { ...added, roots }, options.label as Labels);
   if (options.public && car) for (const root of roots) await guardStored(context, root);
   let marked = '';
   for (const root of roots) marked += await markAsAsked(context, root);
-  if (min !== undefined && limitMs === 0) await warnOfTooFewNodes(context, added.min);
-  const waiting = limitMs > 0 ? roots : [];
-  const [pin] = await Promise.all(
-    waiting.map((root) => waitForCopies(context, { ...added, cid: root })),
-  );
-  print({ ...added, verified: pin?.verified ?? null, hidden: tree?.hidden ?? [] }, () => {
+  if (min !== undefined) await warnOfTooFewNodes(context, added.min);
+  print({ ...added, hidden: tree?.hidden ?? [] }, () => {
     if (options.quiet === true) return [given, ...roots.slice(1), ''].join('\n');
-    const copies = pin
-      ? `${plural(pin.verified ?? 0, 'copy', 'copies')} verified`
-      : `pinned for ${wantedText(added)} ${added.max === 1 ? 'copy' : 'copies'}`;
+    const copies =
+      added.verified === null
+        ? `pinned for ${wantedText(added)} ${added.max === 1 ? 'copy' : 'copies'}`
+        : verifiedText(added.verified);
     const count = car ? plural(added.blocks, 'block') : plural(added.files, 'file');
     const others = roots.slice(1).map((root) => `${root}  ${clean(added.name)}  another root\n`);
     const what = `${count}, ${sizeOf(added.bytes)}, ${copies}`;
@@ -291,7 +319,7 @@ async function get({
 }
 
 export function addContentCommands(program: Command, act: Act): void {
-  withSecretOption(withRuleOptions(program.command('add')))
+  withWaitOptions(withSecretOption(withRuleOptions(program.command('add'))))
     .description('store files or folders, with one pin for each path')
     .argument('<path...>', 'file or folder whose names are UTF-8, or - for standard input')
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
@@ -305,7 +333,6 @@ export function addContentCommands(program: Command, act: Act): void {
       'copies to make (default: replication.max, or unchanged for an existing pin)',
       parseWholeNumber,
     )
-    .addOption(waitOption())
     .addOption(
       new Option('--car', 'the paths are CAR files, or parts of one: store their DAGs').conflicts(
         'profile',

@@ -110,10 +110,11 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .argument('<role>', roles.join(', '), roleOf)
     .option('--zone <zone>', 'its new failure zone (default: unchanged)')
     .option(...rankFlags('unchanged'), parseWholeNumber)
+    .option('--force', 'even if the cluster would miss its vote or its copies')
     .action(
       act(async ({ client, args: [name = '', role = ''], options, print }) => {
-        const { zone, rank } = options as { zone?: string; rank?: number };
-        const body = { role: role as Role, zone, rank };
+        const { zone, rank, force } = options as { zone?: string; rank?: number; force?: true };
+        const body = { role: role as Role, zone, rank, force };
         const done = await client.setMemberRole({ name, body });
         const led = done.handedOver ? ', and transferred leadership first' : '';
         const was = done.was === done.role ? 'as before' : `now, it was a ${done.was}${led}`;

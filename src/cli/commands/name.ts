@@ -11,20 +11,19 @@ import type { Client, InputOf, Name, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
-import { warnOfTooFewNodes } from '../copies.ts';
+import { pinOfCid, wantedText, warnOfTooFewNodes, withCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { versionsAdvice } from '../help-texts.ts';
 import { readLocalFile } from '../local-tree.ts';
 import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
 import { parseWholeNumber } from '../option-values.ts';
-import { keepOption, ruleFieldsOf, withRuleOptions } from '../pin-options.ts';
+import { keepOption, ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
 import { history } from './name-history.ts';
-import { wantedText } from './pin.ts';
 import { publicText } from './public.ts';
 
 /** Longer than any key, so the agent refuses a file that was truncated to this size. */
@@ -102,7 +101,13 @@ async function set(context: Context): Promise<void> {
   const needsCurrent = isPublic === undefined || min !== undefined;
   const before = needsCurrent ? await currentOf(context, nameIn(context)) : null;
   if (isPublic ?? before?.public) await guardStored(context, body.cid);
-  const done = await client.putName({ name: nameIn(context), expectedVersion: ifVersion, body });
+  const done = await withCopies(context, {
+    send: (wait) =>
+      client.putName({ name: nameIn(context), expectedVersion: ifVersion, ...wait, body }),
+    find: pinOfCid(client, body.cid),
+  });
+  if (done.queued)
+    context.io.err(`bellwether: queued: no member has ${done.cid}, so the nodes look for it\n`);
   warnOfRules(context, done);
   if (min !== undefined) {
     warnIfEditsWait(context, before, min);
@@ -240,7 +245,9 @@ export function addNameCommands(program: Command, act: Act): void {
         'only if it is at this version; 0: absent',
         parseWholeNumber,
       );
-  const setting = withSecretOption(change('set', 'point a name to a CID, and pin that'))
+  const setting = withWaitOptions(
+    withSecretOption(change('set', 'point a name to a CID, and pin that')),
+  )
     .argument(
       '[cid]',
       'CID, @NAME or gateway URL, optionally with a path (default: its current one)',

@@ -170,8 +170,12 @@ async function stay(client: Client, name: string, refusal: AgentError): Promise<
   return new AgentError(code, `${message}\n${name} stays; ${stands}`, { cause: refusal });
 }
 
+/** No wait gives the cluster another node for the copies of its writes. */
+const isSettled = ({ safe, reasons }: SafeToStop): boolean =>
+  safe || (reasons.length > 0 && reasons.every(({ code }) => code === 'writes'));
+
 const untilSafe = async (ask: () => Promise<SafeToStop>, limitMs: number): Promise<SafeToStop> =>
-  askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
+  askUntil(await ask(), { ask, done: isSettled, limitMs });
 
 async function leave({ client: agents, options, print }: Context): Promise<void> {
   const client = await firstAnswering(agents);
@@ -204,21 +208,27 @@ interface StopOptions {
   readonly reserve?: true | number;
   readonly wait?: true | number;
   readonly release?: true;
+  readonly allowDowntime?: true;
 }
 
 async function safeToStop({ client: agents, options, print, json }: Context): Promise<void> {
   const client = await firstAnswering(agents);
-  const { reserve, wait: waits, release } = options as StopOptions;
+  const { reserve, wait: waits, release, allowDowntime } = options as StopOptions;
   if (release) {
     const done = await client.releaseStop();
     print(done, () => 'the stop reservation is released\n');
     return;
   }
-  const body = { forMs: typeof reserve === 'number' ? reserve : reservationMsDefault };
+  const body = {
+    forMs: typeof reserve === 'number' ? reserve : reservationMsDefault,
+    allowDowntime,
+  };
   const ask = (): Promise<SafeToStop> =>
-    reserve === undefined ? client.getSafeToStop() : client.reserveStop({ body });
+    reserve === undefined ? client.getSafeToStop({ allowDowntime }) : client.reserveStop({ body });
   const answer = await untilSafe(ask, waits === true ? waitMsDefault : (waits ?? 0));
   const reasons = answer.reasons.map(({ code, detail }) => (json ? `${code}: ${detail}` : detail));
+  if (answer.reasons.some(({ code }) => code.startsWith('writes')))
+    reasons.push('--allow-downtime accepts that writes fail until this node is back');
   if (!answer.safe) throw new ExitError('not now', reasons.join('\n'));
   const turn = `, and nobody else for ${body.forMs / 1000} s or until it is back`;
   const isReserved = reserve !== undefined && answer.reserved !== false;
@@ -321,6 +331,7 @@ export function addOperationCommands(program: Command, act: Act): void {
       durationMs,
     )
     .option('--wait [duration]', 'wait until it is safe (default: at most 10m)', durationMs)
+    .option('--allow-downtime', 'accept that writes fail for a lack of copies meanwhile')
     .option('--release', 'release the reservation')
     .action(act(safeToStop));
 }

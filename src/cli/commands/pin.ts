@@ -2,33 +2,36 @@
 
 import type { Command } from 'commander';
 import { withoutCode } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
 import { networkErrorPrefix, providerIn } from '../../wire/network-status.ts';
-import { everywhereMax } from '../../wire/pin-rule.ts';
 import { unknownCopyText } from '../../wording/copy-text.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
+import {
+  copiesText,
+  outcomeText,
+  pinOfCid,
+  pinSince,
+  wantedText,
+  warnOfTooFewNodes,
+  withCopies,
+} from '../copies.ts';
 import { durationMsOrNever, keyValue, parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin, withPinResolved } from '../pin-name.ts';
-import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
-import { progressColumns } from '../progress.ts';
+import { ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
-import { shortenMiddle, wrapText } from '../terminal.ts';
+import { wrapText } from '../terminal.ts';
 import { markAsAsked } from './public.ts';
 import { addUpkeepCommands } from './upkeep.ts';
 
 const pageSize = 500;
 /** How long `pin add` waits for the pin's status. */
 const pinnedMsMax = 3000;
-
-const tellEveryMs = 1000;
 
 const cidHelp = 'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL';
 
@@ -47,13 +50,6 @@ const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { exp
 
 /** A flag that is not set is left out, since agents of release 0.1.0 refuse some. */
 type Flags = { readonly confirmMany?: true; readonly index?: true };
-
-export const wantedText = ({ min, max }: Pick<Pin, 'min' | 'max'>): string =>
-  min === max ? `${min}` : `${min} to ${max === everywhereMax ? 'all' : max}`;
-
-/** `3 (2 to 3 wanted)`: the verified copies, or `?` while no leader knows. */
-export const copiesText = (pin: Pin): string =>
-  `${pin.verified ?? (pin.checking ? 'checking' : '?')} (${wantedText(pin)} wanted)`;
 
 /** The names of the nodes that have a verified copy. */
 export function holdersText({ verified, copies }: Pin): string {
@@ -181,36 +177,6 @@ async function exportPins(context: Context): Promise<void> {
   for await (const page of pinPages(context)) context.io.out(page.map(pinLineOf).join(''));
 }
 
-function progressText(pin: Pin): string {
-  const copies = pin.copies.map(({ node, status }) => {
-    if (status?.state !== 'fetching')
-      return `${node} ${status?.source ?? status?.state ?? 'queued'}`;
-    const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
-    return `${node} ${sizeOf(status.bytesDone)}${total}`;
-  });
-  return clean([`verified copies: ${copiesText(pin)}`, ...copies].join(', '));
-}
-
-/** Waits for the pin's copies. Progress is one line on a terminal, else a line for each change. */
-async function watchCopies(context: Context, written: PinWritten): Promise<Pin> {
-  const { io } = context;
-  const erase = io.watched ? '\r\x1b[K' : '';
-  const told = { text: '', atMs: -Infinity, obstacle: '' };
-  const tell = (pin: Pin): void => {
-    const obstacle = obstacleOf(pin) ?? told.obstacle;
-    if (obstacle !== told.obstacle) io.err(erase + wrapText(`bellwether: ${clean(obstacle)}\n`));
-    told.obstacle = obstacle;
-    const text = progressText(pin);
-    const atMs = performance.now();
-    if (io.watched) io.err(`${erase}${shortenMiddle(text, progressColumns())}`);
-    else if (text !== told.text && atMs - told.atMs >= tellEveryMs) {
-      io.err(`${text}\n`);
-      Object.assign(told, { text, atMs });
-    }
-  };
-  return waitForCopies(context, written, tell).finally(() => io.err(erase));
-}
-
 function unpinnedText({ cid, keptFor, keptForShares }: PinWritten): string {
   if (keptFor === undefined && keptForShares !== undefined)
     return `${cid} stays pinned while it is shared; see 'bellwether share ls'\n`;
@@ -232,7 +198,7 @@ const withFilters = (command: Command): Command =>
 
 export function addPinCommands(program: Command, act: Act): void {
   const pin = program.command('pin').description('manage pins and their replication');
-  withSecretOption(withRuleOptions(pin.command('add')))
+  withWaitOptions(withSecretOption(withRuleOptions(pin.command('add'))))
     .description('pin a CID, or change its policy')
     .argument('<cid>', `${cidHelp}, or a pin's name; optionally with a path`)
     .option('--name <name>', 'name of the pin')
@@ -247,7 +213,6 @@ export function addPinCommands(program: Command, act: Act): void {
       'expire after this time, such as 30d, or never',
       durationMsOrNever,
     )
-    .addOption(waitOption())
     .option('--confirm-many', 'confirm a short expiry after many recent removals')
     .action(
       act(async (context) => {
@@ -272,15 +237,21 @@ export function addPinCommands(program: Command, act: Act): void {
           await withPinResolved(client, cid, { isEnding: 'expiresInMs' in end }),
         );
         if (options.public === true) await guardStored(context, given);
-        const done = await client.putPin({ cid: given, confirmMany, index, body });
+        // The mark of an existing pin is a setting, and must not depend on the pin's copies.
+        const isMarking =
+          options.public !== undefined &&
+          (await client.getPin({ cid: given }).catch(() => null)) !== null;
+        const done = await withCopies(context, {
+          send: (wait) => client.putPin({ cid: given, confirmMany, index, ...wait, body }),
+          find: pinOfCid(client, given),
+          wait: isMarking ? false : undefined,
+        });
         const marked = await markAsAsked(context, done.cid);
-        const limitMs = waitLimitMs(options);
-        if (typeof min === 'number' && limitMs === 0) await warnOfTooFewNodes(context, min);
-        const now = await (limitMs > 0 ? watchCopies(context, done) : pinAsWritten(client, done));
-        print({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
-          const copies =
-            limitMs > 0 ? `, ${plural(now?.verified ?? 0, 'copy', 'copies')} verified` : '';
-          const text = `pinned ${done.cid}, version ${done.version}${copies}\n`;
+        if (typeof min === 'number') await warnOfTooFewNodes(context, min);
+        const now = await pinAsWritten(client, done);
+        const verified = done.verified ?? now?.verified;
+        print({ ...done, expiresAt: now?.expiresAt, verified }, () => {
+          const text = `pinned ${done.cid}, version ${done.version}${outcomeText(done)}\n`;
           return wrapText(now === null ? text : text + surprisesText(now)) + marked;
         });
       }),

@@ -144,6 +144,13 @@ function lockText({ name, node, since, heldUntil, fence }: Lock): string {
   return `${name}: through ${node}, ${how}; fence ${fence}`;
 }
 
+function changesText({ mode, degradedReason, incidents = [] }: Status): string {
+  if (mode !== 'normal') return `not accepted: ${degradedReasonText(degradedReason)}`;
+  const codes = incidents.map(({ code }) => code);
+  if (codes.includes('writes-failing')) return 'only those without new content: see above';
+  return codes.includes('writes-refused') ? 'refused for some names: see above' : 'accepted';
+}
+
 /** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {
   const { cluster, node, election, log, replication } = page;
@@ -153,12 +160,7 @@ function statusText(page: Status): string {
   const voters = election.voters.map(({ name }) => name).join(', ');
   const lines: [string, string][] = [
     ['leader', `${leads}, term ${election.term}`],
-    [
-      'changes',
-      page.mode === 'normal'
-        ? 'accepted'
-        : `not accepted: ${degradedReasonText(page.degradedReason)}`,
-    ],
+    ['changes', changesText(page)],
     ['voters', `${voters}; ${quorumText(page)}`],
     ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
       'stray',

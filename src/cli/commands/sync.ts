@@ -10,7 +10,7 @@ import { ExitError } from '../exit-code.ts';
 import { ownsProcess } from '../io.ts';
 import { localTreeOf, type TreeFilter } from '../local-tree.ts';
 import { durationMs, parseWholeNumber, repeated } from '../option-values.ts';
-import { keepOption, waitOption } from '../pin-options.ts';
+import { keepOption, withWaitOptions } from '../pin-options.ts';
 import { withSecretOption } from '../publish-guard.ts';
 import { withSiteOptions } from '../site-options.ts';
 import { gitFilterOf } from '../sync/git-files.ts';
@@ -93,9 +93,8 @@ export function addSyncCommand(program: Command, act: Act): void {
       'how long a watched folder must be unchanged (default: 2s)',
       durationMs,
     )
-    .addOption(waitOption())
     .option('--public', 'let the public gateway serve the name from now on');
-  withSiteOptions(command)
+  withWaitOptions(withSiteOptions(command))
     .addOption(keepOption())
     .option(
       '--min <copies>',

@@ -2,6 +2,7 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
+import type { SafeToStop } from '../../client/index.ts';
 import { loadConfig } from '../../node/config/config.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context, Run } from '../command.ts';
@@ -35,7 +36,13 @@ const lingerMs = 3000;
  * pod whatever the result, so the transfer is tried even without the reservation.
  */
 async function preStop({ client, options, print }: Context): Promise<void> {
-  const ask = () => client.reserveStop({ body: { forMs: reservationMs } });
+  async function ask(): Promise<SafeToStop> {
+    const body = { forMs: reservationMs };
+    const verdict = await client.reserveStop({ body });
+    // No wait gives the cluster another node for the copies of its writes.
+    const isLasting = verdict.reasons.some(({ code }) => code === 'writes');
+    return isLasting ? client.reserveStop({ body: { ...body, allowDowntime: true } }) : verdict;
+  }
   const limitMs = options.wait as number;
   const verdict = await askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
   const { acting } = await client.getLeader();

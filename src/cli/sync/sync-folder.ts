@@ -5,7 +5,7 @@ import { ClientError, type Name, type NameWritten } from '../../client/index.ts'
 import { asMissing } from '../client/failure.ts';
 import type { Context } from '../command.ts';
 import { currentOf, movedText } from '../commands/name.ts';
-import { waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
+import { hasCopies, outcomeText, pinOfCid, warnOfTooFewNodes, withCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -79,25 +79,23 @@ interface Sent extends NameWritten {
   readonly changes: Comparison['changes'] | null;
 }
 
-/** Whether the leader knows of a verified copy. */
-async function isWhole({ client }: Context, cid: string): Promise<boolean> {
-  const pin = await client.getPin({ cid }).catch(asMissing);
-  return !('detail' in pin) && (pin.verified ?? 0) > 0;
-}
-
 async function send(context: Context, dag: LocalDag, target: Target): Promise<Sent> {
   const { name, old, bytes, settings } = target;
   const { client, io } = context;
   const { min, max, index, full } = optionsOf(context);
   const expectedVersion = old?.version ?? 0;
+  const find = pinOfCid(client, `${dag.root}`);
+  const isSame = old?.cid === `${dag.root}` && !full;
+  const pin = isSame ? await client.getPin({ cid: old.cid }).catch(asMissing) : null;
   // Otherwise the agent checks each block that is left out, and says if no node has it.
-  if (old?.cid === `${dag.root}` && !full && (await isWhole(context, old.cid))) {
-    const same = await client.putName({
-      name,
-      expectedVersion,
-      body: { cid: old.cid, ...settings },
+  if (pin !== null && !('detail' in pin) && pin.verified) {
+    const body = { cid: pin.cid, ...settings };
+    const same = await withCopies(context, {
+      send: (wait) => client.putName({ name, expectedVersion, ...wait, body }),
+      find,
+      wait: hasCopies(pin) ? undefined : true,
     });
-    return { ...same, bytesSent: 0, changes: [] };
+    return { ...same, verified: same.verified ?? pin.verified, bytesSent: 0, changes: [] };
   }
 
   let isDiscardConfirmed = false;
@@ -118,7 +116,10 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
     });
     const query = { name, expectedVersion, ...settings, min, max, index, bytes };
     try {
-      const done = await client.addNameContent({ ...query, body });
+      const done = await withCopies(context, {
+        send: (wait) => client.addNameContent({ ...query, ...wait, body }),
+        find,
+      });
       return { ...done, bytesSent, changes: comparison?.changes ?? null };
     } catch (thrown) {
       throw localFailure ?? thrown;
@@ -186,19 +187,11 @@ async function report(
 ): Promise<void> {
   const { files, bytes } = tree;
   await warnIfCopiesStay(context, sent);
-  const limitMs = waitLimitMs(context.options);
   const { min } = optionsOf(context);
-  if (min !== undefined && limitMs === 0) await warnOfTooFewNodes(context, min);
-  const written = { cid: sent.cid, index: sent.version, target: `@${sent.name}` };
-  const pin = limitMs > 0 ? await waitForCopies(context, written) : null;
-  const verified = pin?.verified ?? null;
-  context.print({ ...sent, files, bytes, filesRead: dag.filesRead, verified }, () => {
-    const copies = verified === null ? '' : `, ${plural(verified, 'copy', 'copies')} verified`;
-    return (
-      changesText(sent) +
-      `${plural(files, 'file')}, ${sizeOf(bytes)}; ${sizeOf(sent.bytesSent)} sent${copies}\n` +
-      movedText(context, sent)
-    );
+  if (min !== undefined) await warnOfTooFewNodes(context, min);
+  context.print({ ...sent, files, bytes, filesRead: dag.filesRead }, () => {
+    const amount = `${plural(files, 'file')}, ${sizeOf(bytes)}; ${sizeOf(sent.bytesSent)} sent`;
+    return `${changesText(sent)}${amount}${outcomeText(sent)}\n${movedText(context, sent)}`;
   });
 }
 

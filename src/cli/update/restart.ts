@@ -23,6 +23,7 @@ const goneMsMax: Ms = 15_000;
 const lasting: Readonly<Record<string, readonly [ExitName, string]>> = {
   rejected: ['conflict', '--retry on a voting member tries it again'],
   paused: ['not now', 'resume it, or pass --force'],
+  writes: ['not now', 'add a worker or room, set update.allowDowntime, or pass --force'],
   'two-voters': ['not now', 'add a witness, set update.allowDowntime, or pass --force'],
 };
 

@@ -943,7 +943,13 @@ export interface Operations {
       base?: string;
       index?: boolean;
       bytes?: number;
+      /**
+       * By default, new content is answered once it has `min` copies. `false` answers at
+       * once; `true` also waits for content that no member has, and after a change of
+       * settings
+       */
       wait?: boolean;
+      /** Waits as `true` does, for this long in place of a minute without progress */
       waitMs?: number;
       contentType?: 'application/octet-stream' | 'application/x-tar' | 'application/vnd.ipld.car';
     };
@@ -1060,6 +1066,14 @@ export interface Operations {
       expectedVersion?: number;
       confirmMany?: boolean;
       index?: boolean;
+      /**
+       * By default, new content is answered once it has `min` copies. `false` answers at
+       * once; `true` also waits for content that no member has, and after a change of
+       * settings
+       */
+      wait?: boolean;
+      /** Waits as `true` does, for this long in place of a minute without progress */
+      waitMs?: number;
       body: AddPinBody;
     };
     answer: PinWritten;
@@ -1082,6 +1096,14 @@ export interface Operations {
       expectedVersion?: number;
       confirmMany?: boolean;
       index?: boolean;
+      /**
+       * By default, new content is answered once it has `min` copies. `false` answers at
+       * once; `true` also waits for content that no member has, and after a change of
+       * settings
+       */
+      wait?: boolean;
+      /** Waits as `true` does, for this long in place of a minute without progress */
+      waitMs?: number;
       body?: {
         name?: string;
         min?: number;
@@ -1220,6 +1242,14 @@ export interface Operations {
       name: string;
       timeoutMs?: number;
       expectedVersion?: number;
+      /**
+       * By default, new content is answered once it has `min` copies. `false` answers at
+       * once; `true` also waits for content that no member has, and after a change of
+       * settings
+       */
+      wait?: boolean;
+      /** Waits as `true` does, for this long in place of a minute without progress */
+      waitMs?: number;
       body: {
         cid: string;
         keep?: number;
@@ -1288,6 +1318,14 @@ export interface Operations {
       max?: number;
       index?: boolean;
       bytes?: number;
+      /**
+       * By default, new content is answered once it has `min` copies. `false` answers at
+       * once; `true` also waits for content that no member has, and after a change of
+       * settings
+       */
+      wait?: boolean;
+      /** Waits as `true` does, for this long in place of a minute without progress */
+      waitMs?: number;
       contentType?: 'application/vnd.ipld.car';
     };
     upload: true;
@@ -1781,6 +1819,7 @@ export interface Operations {
         zone?: string;
         /** Within the role; the highest leads */
         rank?: number;
+        force?: boolean;
       };
     };
     answer: RoleChange;
@@ -2284,9 +2323,12 @@ export interface Operations {
     input: Record<string, never>;
     answer: Done;
   };
-  /** Stopping this node keeps the quorum and every pin at its minimum; asks the leader */
+  /** Stopping this node keeps the quorum, the pins and the writes; asks the leader */
   getSafeToStop: {
-    input: Record<string, never>;
+    input: {
+      /** Accepts that writes fail for a lack of copies until this node is back */
+      allowDowntime?: boolean;
+    };
     answer: SafeToStop;
   };
   /** Checks and reserves a stop; no other node may stop until this one is back */
@@ -2294,6 +2336,8 @@ export interface Operations {
     input: {
       body?: {
         forMs?: number;
+        /** Accepts that writes fail for a lack of copies until this node is back */
+        allowDowntime?: boolean;
       } | null;
     };
     answer: SafeToStop;
@@ -3369,6 +3413,8 @@ export interface AddedContent {
   version: number | null;
   index: number;
   task: string;
+  /** The verified copies at the time of the answer; null if the write did not wait */
+  verified?: number | null;
   /** The name under which this content was pinned before */
   renamedFrom?: string;
 }
@@ -3507,6 +3553,10 @@ export interface PinWritten {
   keptFor?: string[];
   /** After a removal: how many shares keep it for now */
   keptForShares?: number;
+  /** The verified copies at the time of the answer; null if the write did not wait */
+  verified?: number | null;
+  /** No member has the content whole; the nodes seek it */
+  queued?: true;
 }
 export interface FreshPin extends Pin {
   /** The last log entry that this node has applied */
@@ -3567,6 +3617,10 @@ export interface NameWritten {
   moved: boolean;
   /** What is not honoured: lines of its _redirects and _headers, or its rule */
   warnings: string[];
+  /** The verified copies at the time of the answer; null if the write did not wait */
+  verified?: number | null;
+  /** No member has the content whole; the nodes seek it */
+  queued?: true;
 }
 export interface NamePage {
   names: Name[];
@@ -5193,6 +5247,10 @@ export interface Problem {
   }[];
   /** The version that caused a `conflict` */
   currentVersion?: number | null;
+  /** The pin that stays, although its copies did not come */
+  cid?: string;
+  /** The copies that it has; null if unknown */
+  verified?: number | null;
   /** The fence of the holder of a lock that is taken */
   fence?: number;
   /** How far the node is that found nothing */

@@ -10,7 +10,7 @@ export const peersWaitMsMax: Ms = 10_000;
 
 /** These concern the member's agent, which keeps running. */
 const ofAgent = ['quorum', 'no-heir', 'voters-changing'];
-const ofCopies = ['pins', 'not-reported', 'rehashing'];
+const ofCopies = ['pins', 'not-reported', 'rehashing', 'writes-waiting'];
 
 export interface TurnFacts {
   /** Whether the member's copies are stored in this daemon. */
@@ -28,7 +28,7 @@ export interface TurnFacts {
  */
 export function waitsFor(code: string, facts: TurnFacts): boolean {
   const { holdsCopies, unknownCopies, waitedMs, sparesLast = false } = facts;
-  if (ofAgent.includes(code)) return false;
+  if (ofAgent.includes(code) || code === 'writes') return false;
   if (code === 'last-daemon') return sparesLast;
   if (code === 'daemon-starting') return sparesLast || waitedMs < copiesWaitMsMax;
   if (!ofCopies.includes(code)) return true;

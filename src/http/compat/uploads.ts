@@ -15,7 +15,7 @@ import { blockLoader } from '../../pins/references.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import { noteSubjects } from '../server/audit-trail.ts';
-import { reading } from '../server/request-body.ts';
+import { reading, whenGone } from '../server/request-body.ts';
 import type { Exchange } from '../server/route.ts';
 import type { Preserved } from './go-attributes.ts';
 import { filesOf, multipartType } from './multipart.ts';
@@ -82,7 +82,8 @@ export function withFiles<T>(
 }
 
 /** Without fields the content is not to be pinned. */
-export const uploadOf = (fields: PinFields | null): Upload => ({
+export const uploadOf = (fields: PinFields | null, { reply }: Exchange): Upload => ({
+  signal: whenGone(reply),
   fields,
   place: 'pin',
   index: true,
@@ -122,7 +123,8 @@ export function addFiles(
 ): Promise<AddedRoot[]> {
   const profile = shapeOf(options);
   async function store(entries: AsyncIterable<AddEntry>): Promise<Tree> {
-    const { item } = await agent.pinset.pins.add({ entries }, { ...uploadOf(fields), profile });
+    const upload = { ...uploadOf(fields, exchange), profile };
+    const { item } = await agent.pinset.pins.add({ entries }, upload);
     noteSubjects(exchange.request, [item.cid]);
     const stored = parseCid(item.cid, 'cid');
     const cid = item.given === undefined ? stored : stored.toV0();
@@ -222,7 +224,7 @@ export async function addCars(
     }
   }
   const added = await withFiles(exchange, (files) =>
-    agent.pinset.pins.add({ car: { files: named(files) } }, uploadOf(fields)),
+    agent.pinset.pins.add({ car: { files: named(files) } }, uploadOf(fields, exchange)),
   );
   const roots = added.roots.map(({ cid }) => cid);
   noteSubjects(exchange.request, roots);

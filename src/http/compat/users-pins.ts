@@ -4,6 +4,7 @@ import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
 import type { WriteOptions } from '../../pins/api.ts';
+import type { Waiting } from '../../pins/holder-wait.ts';
 import { isUsersPin, type ShownPin, type StoredPin } from '../../pins/listing.ts';
 import { directLabel, rawCidOf } from '../../replication/adoption/their-pins.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
@@ -59,7 +60,7 @@ export async function existingPin(
 export async function pinAll(
   pins: Pins,
   items: readonly { readonly cid: string; readonly fields: PinFields }[],
-  options: WriteOptions,
+  options: WriteOptions & Waiting,
 ): Promise<ListedPin[]> {
   const asked = items.map((item) => ({ action: 'pin' as const, ...item }));
   const { results } = await pins.change(asked, options);
@@ -70,7 +71,7 @@ export const pinOne = async (
   pins: Pins,
   cid: string,
   fields: PinFields,
-  options: WriteOptions,
+  options: WriteOptions & Waiting,
 ): Promise<ListedPin> => present((await pinAll(pins, [{ cid, fields }], options))[0], 'its pin');
 
 /** Removes the pins together. */

@@ -82,7 +82,11 @@ function timeBody({ raw }: FastifyRequest, reply: FastifyReply, streams: boolean
   // read.
   reply.raw.once('finish', () => timer.refresh());
   // Garbage collection waits for running uploads, so a stalled one must end.
-  if (streams && raw.socket instanceof Socket) raw.socket.setTimeout(streamSilentMsMax);
+  const { socket } = raw;
+  if (!streams || !(socket instanceof Socket)) return;
+  socket.setTimeout(streamSilentMsMax);
+  // The wait for the copies has its own limit.
+  raw.once('end', () => reply.sent || socket.setTimeout(0));
 }
 
 const pipelinedMax = 10_000;

@@ -62,9 +62,14 @@ export function readSmallBody(request: Readable): Promise<Buffer> {
 
 const clientGone = new AgentError('stopped', 'the client has gone');
 
+const goneSignals = new WeakMap<object, AbortSignal>();
+
 /** Aborts when the response has ended or the client has left. */
 export function whenGone({ raw }: FastifyReply): AbortSignal {
+  const known = goneSignals.get(raw);
+  if (known !== undefined) return known;
   const gone = new AbortController();
   raw.once('close', () => gone.abort(clientGone));
+  goneSignals.set(raw, gone.signal);
   return gone.signal;
 }

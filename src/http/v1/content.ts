@@ -6,9 +6,9 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { present } from '../../base/assert.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import { PathError } from '../../base/path-error.ts';
-import { ProblemError, wrongField } from '../../base/problem-error.ts';
+import { wrongField } from '../../base/problem-error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import {
   type Attributes,
@@ -31,13 +31,14 @@ import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
-import { idempotencyKeyOf, orDuration, readFields, wholeNumber } from '../server/fields.ts';
+import { idempotencyKeyOf, readFields, wholeNumber } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
 import { rangesMax } from '../server/ranges.ts';
 import { isNotModified } from '../server/read-conditions.ts';
 import { readersOf } from '../server/readers.ts';
-import { hasSmallBody, reading, readSmallBody, whenGone, whole } from '../server/request-body.ts';
+import { hasSmallBody, reading, readSmallBody, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { lacksCopies, waitFields, waitingOf } from '../server/waiting.ts';
 import { folderArchive } from './folder-archive.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset'>;
@@ -49,10 +50,6 @@ const jsonType = 'application/json; charset=utf-8';
 const readWeight = 1 / 8;
 const pageEntries = 1000;
 const bodyTypes = [fileType, tarType, carType];
-
-const waitMsMax = 3_000_000;
-/** By default an add waits a minute for its copies, and a second more for each megabyte. */
-const waitMsFor = (bytes: number): number => Math.min(waitMsMax, 60_000 + Math.ceil(bytes / 1000));
 
 const copies = wholeNumber(1, 100).optional();
 const addQuery = z.strictObject({
@@ -81,9 +78,7 @@ const addQuery = z.strictObject({
   index: z.stringbool().default(true),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
-  /** Answers only once `min` copies are verified. */
-  wait: z.stringbool().default(false),
-  waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
+  ...waitFields,
 });
 const getQuery = z.strictObject({
   list: z.enum(['true', 'false']).default('false'),
@@ -176,11 +171,8 @@ function attributesOf(
   return { mode: mode === undefined ? undefined : Number.parseInt(mode, 8), mtime };
 }
 
-async function add(
-  { pins }: Agent['pinset'],
-  query: z.infer<typeof addQuery>,
-  { request, reply }: Exchange,
-) {
+async function add({ pins }: Agent['pinset'], query: z.infer<typeof addQuery>, exchange: Exchange) {
+  const { request, reply } = exchange;
   const type = request.headers['content-type']?.toLowerCase() ?? '';
   const isTar = type.startsWith(tarType);
   const isCar = query.car || type.startsWith(carType);
@@ -205,6 +197,7 @@ async function add(
     profile,
     replaces: query.base === undefined ? undefined : pinTargetOf(query.base).cid,
     idempotencyKey: idempotencyKeyOf(request),
+    ...waitingOf(query, exchange),
   };
   function contentOf(body: Readable): Content {
     if (isCar) return { car: { files: isTar ? readTar(body) : oneFile(body, ''), roots: asked } };
@@ -218,15 +211,6 @@ async function add(
     ? pins.add({ entries: oneFile(inOnePiece(source), 'file', attributes) }, upload)
     : reading(source, (body) => pins.add(contentOf(body), upload));
   const { item, roots, ...added } = await adding.catch(withPathAsSent);
-  if (query.wait) {
-    const timeoutMs = query.waitMs ?? waitMsFor(item.bytes);
-    const how = { timeoutMs, isSmall: item.blocks === 1, signal: whenGone(reply) };
-    const waits = roots.map(({ cid, min }) => pins.waitForCopies({ cid, min, ...how }));
-    await Promise.all(waits).catch((thrown: unknown) => {
-      const { code, message } = asAgentError(thrown);
-      throw code === 'timeout' ? new ProblemError(code, message, { cid: item.cid }) : thrown;
-    });
-  }
   reply.code(201).header('location', `/v1/pins/${item.cid}`);
   const first = present(roots[0], 'a root');
   const cids = roots.map(({ cid }) => cid);
@@ -319,10 +303,8 @@ export function createContentRoutes(agent: Deps): Route[] {
       streams: bodyTypes,
       headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
       answers: {
-        201: { description: 'Stored here and its pin is committed', schema: 'AddedContent' },
-        504: {
-          description: 'With `wait=true`: pinned, but `min` copies were not verified in time',
-        },
+        201: { description: 'It is pinned, and has its copies', schema: 'AddedContent' },
+        504: lacksCopies,
         507: { description: 'Not enough free space on this node' },
       },
       handle: ({ query }, exchange) => add(agent.pinset, query, exchange),

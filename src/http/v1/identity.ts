@@ -23,7 +23,7 @@ const shown = ({ expiresAtMs, ...rest }: TokenReport) => ({
   expiresAt: new Date(expiresAtMs).toISOString(),
 });
 
-export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
+export function createIdentityRoutes(agent: Pick<Agent, 'operations' | 'identity'>): Route[] {
   return [
     route({
       operationId: 'createJoinToken',
@@ -96,7 +96,12 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
       summary: 'Certifies a member in another role, in place; only a master can',
       access: 'write',
       params: z.object({ name: z.string().min(1).max(128) }),
-      body: z.strictObject({ role, zone: zone.optional(), rank: rank.optional() }),
+      body: z.strictObject({
+        role,
+        zone: zone.optional(),
+        rank: rank.optional(),
+        force: z.boolean().optional(),
+      }),
       answers: {
         200: {
           description: 'It has the role; the member itself follows within a second of hearing it',
@@ -104,10 +109,16 @@ export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
         },
         403: { description: 'This node is not a master' },
         404: { description: 'No such member' },
-        409: { description: 'It would leave no master, or nobody who may lead' },
+        409: {
+          description:
+            'It would leave no master, or nobody who may lead. `needs-confirmation`: the cluster ' +
+            'would miss its vote or its copies, which `force` accepts',
+        },
       },
-      handle: ({ params, body }) =>
-        agent.identity().setRole(params.name, body.role, body.zone ?? null, body.rank ?? null),
+      handle: ({ params: { name }, body: { role, zone = null, rank = null, force } }) => {
+        const check = force ? undefined : () => agent.operations.checkRoleChange(name, role);
+        return agent.identity().setRole(name, role, zone, rank, check);
+      },
     }),
     route({
       operationId: 'revokeMember',

@@ -19,6 +19,7 @@ import { carType } from '../../content/formats/media-type.ts';
 import type { Destination, Move, Moved } from '../../names/changes.ts';
 import { domainsMax, keepMax } from '../../names/rules.ts';
 import { localRead } from '../../pins/api.ts';
+import type { Waiting } from '../../pins/holder-wait.ts';
 import { type PublicAddress, type PublicGateway, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
@@ -42,6 +43,7 @@ import { byNameParam } from '../server/name-tokens.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { lacksCopies, waitFields, waitingOf } from '../server/waiting.ts';
 import { createNameFileRoutes } from './name-files.ts';
 import { shownFallback } from './public.ts';
 
@@ -105,12 +107,12 @@ export function createNameRoutes(
   }
 
   async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
-    const { cid, version, settings, moved } = done;
+    const { cid, version, settings, moved, verified, queued } = done;
     const cidPublic = settings.public || (await published.has(cid));
     const ofSite = settings.public ? await published.check(cid) : [];
     const conflict = await names.ruleConflict({ name, cid, settings });
     const warnings = conflict === null ? ofSite : [...ofSite, conflict];
-    const outcome = { cidPublic, moved, warnings };
+    const outcome = { cidPublic, moved, warnings, verified, queued };
     return { name, cid, version, ...shownSettings(name, cid, settings), ...outcome };
   }
 
@@ -123,7 +125,7 @@ export function createNameRoutes(
   async function move(
     { request, reply }: Exchange,
     query: z.infer<typeof writeQuery>,
-    wanted: Pick<Move, 'name' | 'settings' | 'copies'>,
+    wanted: Pick<Move, 'name' | 'settings' | 'copies' | keyof Waiting>,
     to: Destination,
   ): Promise<Sent<'NameWritten'>> {
     const expected = expectedVersionOf(request, query.expectedVersion);
@@ -261,7 +263,7 @@ export function createNameRoutes(
       summary: 'Points a name to a CID, and pins that',
       access: 'write',
       params,
-      query: writeQuery,
+      query: writeQuery.extend(waitFields),
       body: z.strictObject({
         cid: cidField,
         keep: z.int().min(1).max(keepMax).optional(),
@@ -277,11 +279,17 @@ export function createNameRoutes(
       answers: {
         200: moved,
         409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
+        504: lacksCopies,
       },
       handle: ({ params: { name }, query, body }, exchange) => {
         const { cid, min, max, on, everywhere, ...settings } = body;
         const copies = { min, max, on, everywhere };
-        return move(exchange, query, { name, settings, copies }, { cid });
+        return move(
+          exchange,
+          query,
+          { name, settings, copies, ...waitingOf(query, exchange) },
+          { cid },
+        );
       },
     }),
     route({
@@ -301,6 +309,7 @@ export function createNameRoutes(
         max: wholeNumber(1, 100).optional(),
         index: z.stringbool().default(true),
         bytes: wholeNumber(0).optional(),
+        ...waitFields,
       }),
       streams: [carType],
       headers: ifMatch,
@@ -308,14 +317,23 @@ export function createNameRoutes(
         200: moved,
         409: { description: 'Another version, or a member before release 0.3' },
         503: { description: 'No node has a block that the CAR leaves out' },
+        504: lacksCopies,
       },
-      handle: async ({ params: { name }, query }, { request }) => {
+      handle: async ({ params: { name }, query: { wait, waitMs, ...query } }, exchange) => {
+        const { request } = exchange;
         const { min, max, index, bytes, timeoutMs, expectedVersion: given, ...settings } = query;
         const source = request.body;
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `the body is missing: send ${carType}`);
         const expected = expectedVersionOf(request, given);
-        const change = { name, settings, timeoutMs, gatewayDomain, expectedVersion: expected };
+        const change = {
+          name,
+          settings,
+          timeoutMs,
+          gatewayDomain,
+          expectedVersion: expected,
+          ...waitingOf({ wait, waitMs }, exchange),
+        };
         const done = await reading(source, (body) =>
           names.addVersion(callerOf(request), change, { car: whole(body), min, max, index, bytes }),
         );

@@ -214,6 +214,8 @@ function clusterRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   ];
 }
 
+const allowsDowntime = 'Accepts that writes fail for a lack of copies until this node is back';
+
 function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   return [
     route({
@@ -221,14 +223,15 @@ function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       method: 'GET',
       url: '/safe-to-stop',
       probe: true,
-      summary: 'Stopping this node keeps the quorum and every pin at its minimum; asks the leader',
+      summary: 'Stopping this node keeps the quorum, the pins and the writes; asks the leader',
       access: 'read',
+      query: z.object({ allowDowntime: z.stringbool().optional().describe(allowsDowntime) }),
       answers: {
         200: { description: 'It may stop now', schema: 'SafeToStop' },
         503: { description: 'It should not: the reasons', schema: 'SafeToStop' },
       },
-      handle: async (_, { reply }) => {
-        const answer = await agent.operations.safeToStop(null);
+      handle: async ({ query }, { reply }) => {
+        const answer = await agent.operations.safeToStop(null, query);
         if (!answer.safe) reply.code(503);
         return answer;
       },
@@ -242,6 +245,7 @@ function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       body: z
         .strictObject({
           forMs: orDuration(z.int().min(1000).max(stopTurnMsMax)).default(reservationMsDefault),
+          allowDowntime: z.boolean().optional().describe(allowsDowntime),
         })
         .nullish(),
       answers: {
@@ -249,7 +253,8 @@ function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
         503: { description: 'It should not: the reasons', schema: 'SafeToStop' },
       },
       handle: async ({ body }, { reply }) => {
-        const answer = await agent.operations.safeToStop(body?.forMs ?? reservationMsDefault);
+        const { forMs = reservationMsDefault, allowDowntime } = body ?? {};
+        const answer = await agent.operations.safeToStop(forMs, { allowDowntime });
         if (!answer.safe) reply.code(503);
         return answer;
       },

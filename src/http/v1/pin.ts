@@ -23,6 +23,7 @@ import {
 } from '../server/fields.ts';
 import { withFreshness } from '../server/fresh-reads.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { lacksCopies, waitFields, waitingOf } from '../server/waiting.ts';
 
 const batchItemsMax = 1000;
 /** The limit on batches that one node handles at once. */
@@ -38,11 +39,15 @@ const batchBody = z.strictObject({
 
 const cidParams = z.object({ cid: cidField });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion, confirmMany });
-const putQuery = writeQuery.extend({ index: z.stringbool().default(false) });
+const putQuery = writeQuery.extend({ index: z.stringbool().default(false), ...waitFields });
 const writeHeaders = {
   'Idempotency-Key': 'A repeat with the same key answers the result of the first, on any node',
   'If-Match': 'The version in quotes that the pin must have',
 };
+const putAnswers = {
+  200: { description: 'It is pinned, and has its copies or is `queued`', schema: 'PinWritten' },
+  504: lacksCopies,
+} as const;
 
 function itemsOf({ pin, unpin }: z.infer<typeof batchBody>): Asked[] {
   const count = pin.length + unpin.length;
@@ -74,15 +79,16 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
 
   async function change(
     asked: Asked,
-    query: z.infer<typeof writeQuery> & { readonly index?: boolean },
-    { request }: Exchange,
+    query: z.infer<typeof writeQuery> & Partial<z.infer<typeof putQuery>>,
+    exchange: Exchange,
   ): Promise<Sent<'PinWritten'>> {
+    const { request } = exchange;
     const item = { ...asked, expectedVersion: expectedVersionOf(request, query.expectedVersion) };
     const options = { ...writeOptionsOf(request, query), index: query.index ?? false };
-    const changed = await pins.change([item], options);
-    const { cid, keptFor, keptForShares } = present(changed.results[0], 'the result of one change');
+    const changed = await pins.change([item], { ...options, ...waitingOf(query, exchange) });
+    const { action, refusal: _, ...result } = present(changed.results[0], 'the result of a change');
     const index = present(changed.index, 'the entry of one change');
-    return { cid, version: asked.action === 'pin' ? index : null, index, keptFor, keptForShares };
+    return { ...result, version: action === 'pin' ? index : null, index };
   }
 
   const pinOf = (cid: string, fields: PinFields): Asked => ({ action: 'pin', cid, fields });
@@ -142,7 +148,7 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
       query: putQuery,
       body: z.strictObject(policy).nullish(),
       headers: { ...writeHeaders, 'If-None-Match': '* : it must not be pinned yet' },
-      answers: { 200: { description: 'Committed and applied', schema: 'PinWritten' } },
+      answers: putAnswers,
       handle: ({ params, query, body }, exchange) =>
         change(pinOf(params.cid, body ?? {}), query, exchange),
     }),
@@ -155,7 +161,7 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
       query: putQuery,
       body: pinItem,
       headers: writeHeaders,
-      answers: { 200: { description: 'Committed and applied', schema: 'PinWritten' } },
+      answers: putAnswers,
       handle: ({ query, body: { cid, ...fields } }, exchange) =>
         change(pinOf(cid, fields), query, exchange),
     }),

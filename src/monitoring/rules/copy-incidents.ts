@@ -18,6 +18,7 @@ import {
   type Members,
   mayLead,
   type Situation,
+  shortWhenAlone,
   type UnknownCopies,
 } from './situation.ts';
 
@@ -161,9 +162,10 @@ function absentAdvice(outlook: CopyOutlook | null): string | null {
 export function pinsShort(situation: Situation): Incident[] {
   const { replication, outlook } = situation;
   if (replication === null || outlook === null) return [];
-  const { tooFewNodes } = outlook;
+  const isAlone = situation.members.length === 1;
+  const tooFewNodes = isAlone ? 0 : outlook.tooFewNodes;
   const { withoutCopy = 0 } = replication;
-  const total = replication.underReplicated;
+  const total = isAlone ? shortWhenAlone(replication) : replication.underReplicated;
   const count = total - lackingOf(outlook);
   const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
   const { enabled = false, threshold } = situation.shortRule ?? {};

@@ -4,10 +4,9 @@
  * that did not fit are deleted. While a member hears no leader, its room is not known.
  */
 import type { Ms } from '../../base/brand.ts';
+import { roomBytesMin } from '../../prediction/writes.ts';
 import { isDown, type MemberSituation, type Situation } from './situation.ts';
 
-/** A store with less room cannot take a block of the usual size. */
-const roomBytesMin = 1024 * 1024;
 /** A full store has room again at this many bytes, or at this share of a small store. */
 const ampleBytes = 16 * 1024 * 1024;
 const ampleShare = 1 / 10;

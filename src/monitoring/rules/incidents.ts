@@ -13,7 +13,7 @@ import { fleetIncidents, ownRemoval } from './fleet-incidents.ts';
 import { healthReasons, membersUnhealthy } from './health-incidents.ts';
 import { degraded, maintenance, memberAlarms, membersDown } from './member-incidents.ts';
 import { namesStranded, statesDetached, versionsHeldBack } from './name-incidents.ts';
-import { writesRefused } from './name-writes.ts';
+import { writesFailing, writesRefused } from './name-writes.ts';
 import type { Incident, Situation } from './situation.ts';
 import { voterIncidents } from './voter-incidents.ts';
 
@@ -38,6 +38,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...pinsShort(situation),
     ...rulesUnmet(situation),
     ...namesStranded(situation),
+    ...writesFailing(situation),
     ...writesRefused(situation.members),
     ...statesDetached(situation),
     ...versionsHeldBack(situation),

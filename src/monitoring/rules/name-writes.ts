@@ -1,6 +1,11 @@
-/** The incident of names whose writes get too few copies. The nodes that apply them report it. */
+/**
+ * The incidents of writes that get too few copies. For a name, the nodes that apply its edits
+ * report that. For new content with the default copies, it is predicted.
+ */
 
+import { shortagesOf, shortageText, storeStateOf } from '../../prediction/writes.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
+import { type Incident, isDown, mayLead, type Situation } from './situation.ts';
 
 export interface WritingMember {
   readonly name: string;
@@ -25,4 +30,27 @@ export function writesRefused(members: readonly WritingMember[]): Answer<'Incide
   return [
     { code, severity: 'critical', nodes: reports.map(({ name }) => name), forMs: null, text },
   ];
+}
+
+/** Without a quorum no write is made at all, which has its own incident. */
+export function writesFailing(situation: Situation): Incident[] {
+  const { members, replication, fullStores, copiesMin } = situation;
+  if (copiesMin === undefined || situation.degradedReason !== null) return [];
+  const stores = members.filter(mayLead).map((member) => {
+    const { name } = member;
+    const state = storeStateOf({
+      isDown: isDown(member),
+      cause: replication?.unknown?.find(({ node }) => node === name)?.cause,
+      isDraining: member.draining,
+      isFull: fullStores.includes(name),
+    });
+    return { peer: name, name, tags: {}, state };
+  });
+  return shortagesOf({ stores, demands: [{ name: null, min: copiesMin }] }).map((shortage) => ({
+    code: 'writes-failing',
+    severity: 'critical',
+    nodes: stores.filter(({ state }) => state !== 'takes').map(({ name }) => name),
+    forMs: null,
+    text: `Adds, syncs and puts fail: ${shortageText(shortage)}. Mend that, or add a worker.`,
+  }));
 }

@@ -57,6 +57,8 @@ export interface Situation extends VoterSituation {
     readonly enabled: boolean;
     readonly threshold?: number | null | undefined;
   };
+  /** The minimum of copies of a write that names none. */
+  readonly copiesMin?: number;
   readonly clocks?: Clocks;
   readonly removal?: Removal | null;
   readonly exposure?: Exposure | null;
@@ -76,6 +78,7 @@ export interface Situation extends VoterSituation {
     readonly stranded?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly detached?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly fetching: number;
+    readonly failed?: number;
     readonly unknown?: readonly UnknownCopies[];
   } | null;
   /** null if the catalog did not answer. */
@@ -115,3 +118,9 @@ export const alertOf = (
 /** The members that run, but whose clocks keep them from working with this node. */
 export const refusedByClock = ({ clocks }: Situation): string[] =>
   clocks?.others.filter(({ isRefused }) => isRefused).map(({ name }) => name) ?? [];
+
+/** A cluster of one can't have a second copy, so there only a pin without any lacks one. */
+export const shortWhenAlone = ({
+  withoutCopy = 0,
+  failed = 0,
+}: NonNullable<Situation['replication']>): number => Math.max(withoutCopy, failed);

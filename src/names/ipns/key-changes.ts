@@ -45,7 +45,7 @@ export async function moveKey(
   if (to === name) return { id, replaced: false };
   const other = { ...change, name: to };
   if ((await readName(deps, other)) === null)
-    await moveName(deps, { ...other, expectedVersion: 0 }, { cid: `@${name}` });
+    await moveName(deps, { ...other, expectedVersion: 0, wait: false }, { cid: `@${name}` });
   async function plan(old: NameRecord | null): Promise<Plan<{ id: string; replaced: boolean }>> {
     const { ipns, commands } = takeKey(name, old);
     const target = await readName(deps, other);

@@ -104,7 +104,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'update.source.sha256': 'Checksum of that file',
   'update.readyMs': 'How long a new release may take to become ready',
   'update.settleMs': 'How long it must then stay ready',
-  'update.allowDowntime': 'Update a cluster of two voters',
+  'update.allowDowntime': 'Update although writes fail meanwhile',
   'daemons.coolDownMs': 'Minimum time between two automatic restarts',
   'daemons.unresponsiveMs': 'Silence of a daemon that counts as a failure',
   'daemons.checkMs': 'Interval between probes of a daemon',

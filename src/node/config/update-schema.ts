@@ -33,7 +33,7 @@ export const updateSchema = z.strictObject({
   readyMs: z.int().min(1000).max(3_600_000).default(120_000),
   /** How long it must then stay ready. */
   settleMs: z.int().min(0).max(3_600_000).default(10_000),
-  /** Update a cluster of two voters, which accepts no writes meanwhile. */
+  /** Update although writes fail meanwhile: with two voters, or too few nodes for their copies. */
   allowDowntime: z.boolean().default(false),
 });
 export type UpdateConfig = z.infer<typeof updateSchema>;

@@ -47,6 +47,8 @@ export interface StorageQueues {
   apply(entries: readonly Entry[], soon: boolean): void;
   /** Tells of a local read. Resolves once the edits that have waited for a reader are applied. */
   beforeRead(): Promise<void> | null;
+  /** Applies entries without gathering them until `work` ends, since that may depend on them. */
+  hurriedFor<T>(work: Promise<T>): Promise<T>;
   /**
    * Makes the applied state durable and returns its index; null once the store has failed. Only a
    * lack of space may be retried: after a failed sync, the next one succeeds although bytes were
@@ -105,6 +107,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
   let gathering: NodeJS.Timeout | null = null;
   let appliedMs: Ms = -Infinity;
   let soon = true;
+  let hurried = 0;
   /** Whether a read has come since the last apply began. */
   let isRead = false;
   let gatherEndMs: Ms = 0;
@@ -174,7 +177,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
 
   /** How much longer the waiting entries may wait for others. */
   function gatherLeftMs(): Ms {
-    if (soon || entries.length >= gatherEntriesMax) return 0;
+    if (soon || hurried > 0 || entries.length >= gatherEntriesMax) return 0;
     if (entries.some(isBatch)) return 0;
     const isUnread = !isRead && entries.every(({ data }) => looksLikeEdit(data));
     return appliedMs + (isUnread ? unreadGatherMs : gatherMs) - performance.now();
@@ -251,6 +254,13 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
       startApply();
     },
     beforeRead,
+    hurriedFor: (work) => {
+      hurried += 1;
+      startApply();
+      return work.finally(() => {
+        hurried -= 1;
+      });
+    },
     checkpoint: async () => {
       if (failed !== null) return null;
       try {

@@ -77,6 +77,9 @@ export interface Vault {
 }
 
 /** Manages the members' identities and roles. Only masters hold the CA key that signs them. */
+/** Called before a member is demoted, once nothing else is against it. Throws to refuse. */
+export type RoleCheck = () => Promise<void>;
+
 export interface IdentityApi {
   createToken(asked: TokenWish): Promise<TokenMade>;
   /** The machines that have joined with it stay members. */
@@ -90,7 +93,13 @@ export interface IdentityApi {
    */
   revoke(member: string, reason: string): Promise<Revoked>;
   /** Certifies a member in another role, in place. */
-  setRole(name: string, role: Role, zone: string | null, rank: number | null): Promise<RoleSet>;
+  setRole(
+    name: string,
+    role: Role,
+    zone: string | null,
+    rank: number | null,
+    check?: RoleCheck,
+  ): Promise<RoleSet>;
   /** The CA keys, and which of them certified each member. */
   authorities(): AuthorityReport;
   /** Creates a new CA key, which signs from now on. Former keys are still accepted. */

@@ -60,16 +60,19 @@ export function createTurn(deps: TurnDeps, store: RecordStore) {
     return [{ code: 'two-voters', detail }];
   }
 
+  const safeToStop = (reserveMs: Ms | null, { force, allowDowntime }: UpdateRequest) =>
+    operations.safeToStop(reserveMs, { part: 'agent', allowDowntime: force || allowDowntime });
+
   /** The reasons against an update now. Reserves nothing. */
   async function check(request: UpdateRequest): Promise<readonly Reason[]> {
     const found = await recorded(request);
     if (found !== null) return [found];
-    return unexcused((await operations.safeToStop(null, 'agent')).reasons, request);
+    return unexcused((await safeToStop(null, request)).reasons, request);
   }
 
   /** Takes the turn for `forMs`, or returns the reasons against it. */
   async function take(request: UpdateRequest, forMs: Ms): Promise<readonly Reason[]> {
-    const { reserved, reasons } = await operations.safeToStop(stopTurnMsMax, 'agent');
+    const { reserved, reasons } = await safeToStop(stopTurnMsMax, request);
     let against = unexcused(reasons, request);
     if (against.length > 0 || !node.certificate().votes) return against;
     try {

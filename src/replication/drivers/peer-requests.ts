@@ -71,7 +71,7 @@ async function ifLeading<T>(answer: Promise<T>, instead: T): Promise<T> {
 }
 
 export function createPeerRequests(
-  { self, mesh, peers, leadership }: ReplicationDeps['node'],
+  { self, mesh, peers, leadership, replica }: ReplicationDeps['node'],
   { engine, orders, leader }: Servers,
 ): PeerRequests {
   const holdings = createHoldings(engine);
@@ -114,7 +114,9 @@ export function createPeerRequests(
       peers.serve('takers', 'member', async () => encodeNodeMessage(await leader('takers', null)));
       peers.serve('holdings', 'member', async (_from, body) => {
         const { cids, waitMs } = decodeNodeMessage('holdings', copiesSchema, body);
-        return encodeNodeMessage({ pins: await holdings(cids, waitMs) });
+        // A client may be waiting, and this node stores a copy only once it has applied the pin.
+        const pins = await replica.storage.hurriedFor(holdings(cids, waitMs));
+        return encodeNodeMessage({ pins });
       });
     },
     report: async (to, report) => {

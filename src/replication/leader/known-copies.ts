@@ -63,10 +63,11 @@ function describe(context: LeaderContext, pin: PinRecord, cluster: Cluster): Des
     const listed = node.listed.get(pin.cid);
     if (listed === undefined && !pin.allocation.peers.includes(node.peer)) continue;
     const state = copyStateOf(pin, node, cluster);
-    const verified = isVerified(state);
+    // A former holder keeps its copy until others have theirs, but the pin does not count on it.
+    const verified = isVerified(state) && isStoring(node.role);
     const checking = isChecking(state, pin.allocation.reason);
     states.push({ peerId: node.peer, state: state.type, cause: causeOf(state), checking });
-    const status = listed?.status ?? (verified ? completeStatus(pin) : null);
+    const status = listed?.status ?? (isVerified(state) ? completeStatus(pin) : null);
     const reportedMs = context.observed.node(node.peer)?.reportedMs ?? cluster.nowMs;
     const ageMs = Math.max(0, cluster.nowMs - reportedMs);
     if (status !== null)

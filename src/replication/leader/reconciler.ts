@@ -243,14 +243,23 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
   }
 
   /**
-   * A pause stops no write, so a new pin that a client waits for gets its holders. The end of the
-   * pause starts a sweep, which finds the other changes again.
+   * A pause stops no write. So content that was just added gets its first holders, and a pin that a
+   * client waits for gets its minimum. The end of the pause starts a sweep, which finds the other
+   * changes again.
    */
-  function allowedInPause(made: Plan): Plan {
-    const cids = context.hasFeature('awaited-copies') ? awaited.at(runtime.nowMs()) : new Set();
-    const actions = made.actions.flatMap((action): Change[] =>
-      action.type === 'allocate' && cids.has(action.cid) ? [{ ...action, isAwaited: true }] : [],
-    );
+  function allowedInPause(made: Plan, examined: Examined): Plan {
+    const cids = awaited.at(runtime.nowMs());
+    const isAdded = (cid: CidText): boolean => (examined.get(cid)?.strays.length ?? 0) > 0;
+    const actions = made.actions.flatMap((action): Change[] => {
+      const { cid } = action;
+      if (!context.hasFeature('awaited-copies')) return [];
+      if (action.type === 'allocate')
+        return cids.has(cid) || isAdded(cid) ? [{ ...action, isAwaited: true }] : [];
+      // The edits of a name ask for stand-ins instead.
+      if (action.type !== 'reallocate' || action.name !== undefined) return [];
+      const isNeeded = cids.has(cid) && action.reason.code === 'below-min';
+      return isNeeded ? [{ ...action, isAwaited: true }] : [];
+    });
     return { ...made, actions, deferred: [] };
   }
 
@@ -324,7 +333,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       recordFirstAllocations(runtime, pins, changed.above);
       yield* count(survey, current);
       askForProofs(made, examined, current);
-      changes = admitted(paused ? allowedInPause(made) : made, examined);
+      changes = admitted(paused ? allowedInPause(made, examined) : made, examined);
       const shortfalls = made.shortfalls.filter(({ cid }) => isShown(cid));
       const isAll = examined.size - packs.size >= survey.pins;
       reportShortfalls({ ...made, shortfalls }, { isAll, has: (cid) => examined.has(cid) });

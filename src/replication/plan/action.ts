@@ -75,7 +75,7 @@ export type Action =
       readonly bytes: number;
       /** The added copy takes the place of another. */
       readonly move?: Move;
-      /** Set for the stand-ins that an edit waits for. They pass a pause. */
+      /** Set for copies that a write waits for: of a name, its stand-ins. They pass a pause. */
       readonly isAwaited?: true;
       readonly reason: {
         readonly code: 'below-min' | 'below-max' | 'rule' | 'zone' | 'rebalance';
@@ -137,7 +137,8 @@ export interface Shortfall {
 
 function reasonOf(action: Extract<Action, { type: 'reallocate' }>): string {
   if (action.move !== undefined) return moveReason(action.move);
-  return action.isAwaited ? standInReason(action.added) : action.reason.code;
+  const isStandIn = action.isAwaited && action.name !== undefined;
+  return isStandIn ? standInReason(action.added) : action.reason.code;
 }
 
 /** The command that an action proposes, or null for a hint. */

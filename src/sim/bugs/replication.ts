@@ -262,8 +262,8 @@ const vouchingBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/leader/known-copies.ts',
-        find: '(verified ? completeStatus(pin) : null)',
-        replace: '(verified || checking ? completeStatus(pin) : null)',
+        find: '(isVerified(state) ? completeStatus(pin) : null)',
+        replace: '(isVerified(state) || checking ? completeStatus(pin) : null)',
       },
     ],
   },

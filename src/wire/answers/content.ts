@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pinStatusSchema } from '../node-message.ts';
 import { pinFields, statuses } from '../pinning.ts';
-import { flag, freshness, int, next, number, text, texts, time } from './parts.ts';
+import { copied, flag, freshness, int, next, number, text, texts, time } from './parts.ts';
 
 const item = { cid: text, bytes: int, blocks: int, files: int };
 const roots = texts.describe('Every CID that was pinned; a CAR may have several roots');
@@ -17,6 +17,7 @@ export const AddedContent = z.object({
   version: int.nullable(),
   index: int,
   task: text,
+  verified: copied.verified,
   renamedFrom: text.optional().describe('The name under which this content was pinned before'),
 });
 
@@ -131,6 +132,7 @@ export const PinWritten = z.object({
   index: int,
   keptFor,
   keptForShares,
+  ...copied,
 });
 
 export const PinBatchResult = z.object({

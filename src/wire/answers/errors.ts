@@ -13,6 +13,8 @@ export const Problem = z.object({
     .optional()
     .describe('The wrong fields of a `bad-request`'),
   currentVersion: z.int().nullable().optional().describe('The version that caused a `conflict`'),
+  cid: z.string().optional().describe('The pin that stays, although its copies did not come'),
+  verified: z.int().nullable().optional().describe('The copies that it has; null if unknown'),
   fence: z.int().optional().describe('The fence of the holder of a lock that is taken'),
   appliedIndex: z.int().optional().describe('How far the node is that found nothing'),
   staleMs: z.number().nullable().optional(),

@@ -1,6 +1,6 @@
 /** Names and their versions. */
 import { z } from 'zod';
-import { flag, freshness, int, next, text, texts, time } from './parts.ts';
+import { copied, flag, freshness, int, next, text, texts, time } from './parts.ts';
 
 const url = text
   .nullable()
@@ -73,6 +73,7 @@ export const NameWritten = z.object({
   ...fields,
   moved: flag.describe('False if the name pointed to this CID already'),
   warnings,
+  ...copied,
 });
 const changes = z.array(z.object({ path: text, change: z.enum(['added', 'changed', 'removed']) }));
 const atPath = z.object({

@@ -27,3 +27,12 @@ export type DeepReadonly<T> = T extends object
 export const rank = int
   .optional()
   .describe('The highest leads: 3000 for a master or 2000 for a worker, plus its own 0 to 999');
+
+/** The copies of a write. Agents of release 0.7 leave them out. */
+export const copied = {
+  verified: int
+    .nullable()
+    .optional()
+    .describe('The verified copies at the time of the answer; null if the write did not wait'),
+  queued: z.literal(true).optional().describe('No member has the content whole; the nodes seek it'),
+};

@@ -9,7 +9,7 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, test } from 'vitest';
 import { carHeader, sectionHead } from '../../../src/content/formats/car-file.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { token, useEngine } from '../http/test-agent.ts';
+import { token, useCopyWaits, useEngine } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const place = await createEnginePlace();
@@ -95,6 +95,8 @@ test('an add waits until the leader knows the minimum of copies', async () => {
       headers,
       body: 'leaf',
     });
+  useCopyWaits(agent);
+  agent.members.push({ name: 'worker-1', peerId: 'peer-2', role: 'worker', zone: '', tags: {} });
   agent.verifiedCopiesOf = () => 1;
   expect(await (await add()).json()).toMatchObject({
     code: 'timeout',

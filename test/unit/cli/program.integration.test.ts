@@ -347,7 +347,9 @@ describe('content', () => {
     expect([again.code, again.err]).toEqual([1, expect.stringContaining('already exists')]);
   });
 
-  test('add --wait goes on while the node has an older pin, none yet, or no answer', async () => {
+  test('add --wait asks an agent of 0.7 again while it has an older pin, none, or no answer', async () => {
+    const page = await agent.status();
+    agent.status = async () => ({ ...page, node: { ...page.node, version: '0.7.0' } });
     const file = join(folder, 'a.bin');
     writeFileSync(file, 'a');
     const { pin, freshness } = agent;
@@ -362,8 +364,7 @@ describe('content', () => {
     agent.freshness = () => ({ ...freshness(), ...(asked < 3 ? { appliedIndex: 0 } : {}) });
     agent.pin = (cid) => steps[asked++]?.(cid) ?? pin(cid);
     const added = await run(['add', file, '--wait', '20', '--json']);
-    const tooFew = expect.stringMatching(/^bellwether: 2 copies need 2 masters or workers.*\n$/);
-    expect([added.code, added.err, asked]).toEqual([0, tooFew, 5]);
+    expect([added.code, asked]).toEqual([0, 5]);
     expect(JSON.parse(added.out)).toMatchObject({ min: 2, verified: 2 });
     agent.pin = () => Promise.reject(new AgentError('not-found', 'no pin'));
     const removed = await run(['add', file, '--wait', '20']);
@@ -416,7 +417,7 @@ test('pins: add, ls, status, rm', async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   const added = await run(['pin', 'add', cid, '--name', 'doc', '--min', '1', '--max', '2']);
   expect(added.out).toBe(
-    `pinned ${cid}, version 2\n` +
+    `pinned ${cid}, version 2, queued\n` +
       'no copy yet (1 to 2 wanted): the nodes ask members, their kubos and content.gateways, ' +
       'and with ipfsNetwork.fetch the IPFS network; --wait shows progress\n',
   );
@@ -481,7 +482,7 @@ test("pins: a new pin is reported even if its status can't be read", async () =>
   agent.pin = () => Promise.reject(new AgentError('internal', 'a broken catalog'));
   expect(await run(['pin', 'add', cid])).toMatchObject({
     code: 0,
-    out: `pinned ${cid}, version 2\n`,
+    out: `pinned ${cid}, version 2, queued\n`,
   });
 });
 

@@ -149,6 +149,7 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       if (reserveMs !== null) asked.push({ reserveMs });
       return fake.safety;
     },
+    checkRoleChange: async () => undefined,
     stay: async () => {
       asked.push({ stay: true });
     },

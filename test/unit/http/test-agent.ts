@@ -326,7 +326,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     },
     query: async (name, args) => ({ value: queries[name](bench.db, args), ...agent.freshness() }),
     replication: () => null,
-    waitForCopies: () => Promise.reject(new AgentError('not-built', 'no copies here')),
+    waitForCopies: async ({ min }) => min,
     reads: {
       block: (where) => agent.engine.block(where, briefly),
       cat: (cid, path, how) => agent.engine.cat(cid, path, { ...briefly, ...how }),
@@ -483,9 +483,13 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   return agent;
 }
 
-/** Gives the agent a real engine, so that CIDs are real. Waits go by `verifiedCopiesOf`. */
+/** Gives the agent a real engine, so that CIDs are real. */
 export function useEngine(agent: TestAgent, engine: ContentEngine): void {
   agent.engine = engine;
+}
+
+/** Waits then go by `verifiedCopiesOf`. Otherwise the copies come at once. */
+export function useCopyWaits(agent: TestAgent): void {
   const askLeader = leaderOf(() => agent);
   Object.assign(agent, { waitForCopies: createCopyWaits(askLeader, () => false) });
 }

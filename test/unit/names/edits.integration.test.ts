@@ -164,7 +164,9 @@ describe('beside release 0.4', () => {
     const { agent, put, current, pins } = setUp({ isLegacy: true });
     const { cid } = await put('a', 'one');
     const why = '1 of its 2 copies are verified';
-    Object.assign(agent, { waitForCopies: () => Promise.reject(new CopiesTimeout('x', why)) });
+    Object.assign(agent, {
+      waitForCopies: () => Promise.reject(new CopiesTimeout({ cid, verified: 1 }, why)),
+    });
     await expect(put('a', 'two')).rejects.toThrow(`the edit was not made: ${why}`);
     expect(current()).toBe(cid);
     await expect.poll(pins).toEqual([cid]);

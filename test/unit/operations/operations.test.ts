@@ -60,7 +60,7 @@ test('the last synced Lotus keeps its machine from stopping, but not its agent',
   state.services = [lotusOn('w2', 'serves'), lotusOn('m1', 'down')];
   const reasons = [{ code: 'last-daemon', detail: "it has the fleet's last synced Lotus" }];
   expect(await operations.safeToStop(null)).toMatchObject({ safe: false, reasons });
-  expect(await operations.safeToStop(null, 'agent')).toMatchObject({ safe: true });
+  expect(await operations.safeToStop(null, { part: 'agent' })).toMatchObject({ safe: true });
   await expect(operations.leave({ owner: 'op', force: false })).rejects.toThrow('synced Lotus');
 });
 
@@ -114,6 +114,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
     maintenanceState: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
     facts: () => factsOf(['m1']),
+    writes: async () => undefined,
   } as unknown as OperationsDeps);
   const unknown = { draining: true, drained: false, pinsAtRisk: null };
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: null });
@@ -161,6 +162,7 @@ function leaderOfThree() {
       }),
     }),
     facts: () => factsOf(['m1']),
+    writes: async () => undefined,
   } as unknown as OperationsDeps);
   const ask = async (peer: string, force?: boolean) =>
     served.get('leave')?.(peer, encodeNodeMessage({ by: 'op', force }));

@@ -8,6 +8,7 @@ import {
   type SafetyDeps,
 } from '../../../src/operations/safe-to-stop.ts';
 import type { Facts } from '../../../src/prediction/facts.ts';
+import type { WriteFacts } from '../../../src/prediction/writes.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../../src/wire/node-message.ts';
 import { type SafetyQuestion, safetyAnswerSchema } from '../../../src/wire/operation-message.ts';
 import { paceOf } from '../node/membership/proposal-limiter.ts';
@@ -31,6 +32,7 @@ test('a turn counts from when it was first seen, for its time and a grace', () =
 
 interface Cluster {
   readonly facts: Facts;
+  readonly writes?: WriteFacts;
   /** An edit lands on the asking node alone, just before its reservation. */
   readonly isEdited?: boolean;
   readonly reservation?: StopReservationRow | null;
@@ -71,6 +73,7 @@ function leader(cluster: Partial<Cluster> = {}) {
     reservation: async () => reservation,
     guest: () => guest,
     facts: () => facts,
+    writes: async () => cluster.writes,
     appliedIndex: () => 0,
     sealStop: async () => isEdited,
     holding: async (peer) => {
@@ -138,4 +141,19 @@ test('a reserved yes also covers the edits between the answer and the reservatio
   const answer = await leader({ isEdited: true }).reserve('x1');
   expect(answer.reasons).toMatchObject([{ code: 'pins' }]);
   expect(answer.reserved).toBeFalsy();
+});
+
+test('a stop that makes writes fail gets the reservation only if that is accepted', async () => {
+  const stores = ['m1', 'x1'].map((peer) => ({
+    peer,
+    name: peer,
+    tags: {},
+    state: 'takes' as const,
+  }));
+  const writes = { stores, demands: [{ name: null, min: 2 }] };
+  const { ask, proposed } = leader({ facts: factsOf(['m1', 'x1', 'x2']), writes });
+  expect((await ask('x1', 1000)).reasons).toMatchObject([{ code: 'writes' }]);
+  expect(proposed).toEqual([]);
+  expect(await ask('x1', 1000, { allowDowntime: true })).toMatchObject({ reserved: true });
+  expect(proposed).toEqual(['x1']);
 });

@@ -1,14 +1,20 @@
 /** Waiting for the copies of an add. */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 
 const { signal } = new AbortController();
 const waitsOf = (ask: Parameters<typeof createCopyWaits>[0], isPaused = false) =>
   createCopyWaits(ask, () => isPaused);
 
+const copyOf = (at: number, verified: boolean, status: object = {}) => ({
+  peerId: `p${at}`,
+  verified,
+  status: { state: verified ? 'pinned' : 'fetching', bytesDone: 0, blocks: 0, ...status },
+});
+
 function leaderWith(verified: Record<string, boolean[]>) {
   return vi.fn(async (cids: readonly string[]) => {
-    const copiesOf = (cid: string) => verified[cid]?.map((one) => ({ verified: one })) ?? [];
+    const copiesOf = (cid: string) => verified[cid]?.map((one, at) => copyOf(at, one)) ?? [];
     return { leads: true, pins: cids.map((cid) => ({ cid, copies: copiesOf(cid) })) } as never;
   });
 }
@@ -30,7 +36,7 @@ test('a wait that runs out says that the pin exists, and how many copies it has'
   const wanted = { cid: 'a', min: 2, timeoutMs: 1, signal };
   await expect(waitsOf(leaderWith({ a: [true, false] }))(wanted)).rejects.toMatchObject({
     code: 'timeout',
-    message: 'a is stored and pinned, but after 1 ms, 1 of its 2 copies are verified',
+    message: 'a is pinned, but after 1 ms, 1 of its 2 copies are verified',
   });
   await expect(waitsOf(async () => null)(wanted)).rejects.toThrow('leader has not told');
 });
@@ -45,16 +51,58 @@ test('a wait ends when its client has gone', async () => {
   await expect(waitsOf(leaderWith({}))(wanted)).rejects.toThrow('gone');
 });
 
-test.each([
-  [false, 'one holder is down; no further node takes a copy'],
-  [true, 'one holder is down; the cluster is paused'],
-])('a wait that runs out names the causes (paused: %s)', async (isPaused, causes) => {
-  const states = [
-    { state: 'vouched', cause: null },
-    { state: 'unknown', cause: 'silent' },
-  ];
-  const ask = async () => ({ pins: [{ cid: 'a', copies: [{ verified: true }], states }] }) as never;
-  await expect(waitsOf(ask, isPaused)({ cid: 'a', min: 3, timeoutMs: 1, signal })).rejects.toThrow(
-    `1 of its 3 copies are verified; ${causes}`,
-  );
+/** A leader with each answer of which over 20 seconds pass. `pinAt` gets the number of the question. */
+function slowLeader(pinAt: (asked: number) => object | null) {
+  let asked = 0;
+  const realNow = performance.now.bind(performance);
+  // The pause until the next question passes too.
+  let calls = 0;
+  const now = vi
+    .spyOn(performance, 'now')
+    .mockImplementation(() => realNow() + asked * 20_000 + calls++ * 1000);
+  onTestFinished(() => now.mockRestore());
+  const wait = waitsOf(async () => {
+    const pin = pinAt(++asked);
+    return { leads: true, pins: pin === null ? [] : [{ cid: 'a', ...pin }] } as never;
+  });
+  const within = (more: object = {}) => wait({ cid: 'a', min: 2, stallMs: 60_000, ...more });
+  return { within, asked: () => asked };
+}
+
+test('a wait goes on for as long as a copy grows', async () => {
+  const { within, asked } = slowLeader((at) => ({
+    copies: [copyOf(0, true), copyOf(1, at === 6, { bytesDone: at })],
+  }));
+  expect([await within(), asked()]).toEqual([2, 6]);
+});
+
+test("a fetch that starts again makes no progress, and the failure has the leader's causes", async () => {
+  const { within } = slowLeader((at) => ({
+    copies: [copyOf(0, true), copyOf(1, false, { bytesDone: at % 2 })],
+    why: 'It has 1 of 3 copies: w2 has no room for 2 MB.',
+  }));
+  await expect(within()).rejects.toMatchObject({
+    message:
+      'a is pinned, but after 1 min without progress, 1 of its 2 copies are verified: ' +
+      'w2 has no room for 2 MB',
+    members: { cid: 'a', verified: 1 },
+  });
+});
+
+test('content that no node has whole is queued, or gets longer to arrive', async () => {
+  const { within } = slowLeader((at) => ({
+    copies: [0, 1].map((peer) => copyOf(peer, at >= 6, at < 6 ? { state: 'unavailable' } : {})),
+  }));
+  expect(await within({ ifMissing: 'queued' })).toBe(0);
+  expect(await within({ ifMissing: 'arrives' })).toBe(2);
+});
+
+test('content that a node has whole is not queued while others fail to fetch it', async () => {
+  const copies = [copyOf(0, true), copyOf(1, false, { state: 'unavailable' })];
+  const { within } = slowLeader(() => ({ copies }));
+  await expect(within({ ifMissing: 'queued' })).rejects.toThrow('without progress');
+});
+
+test('a wait ends soon after its pin is removed', async () => {
+  await expect(slowLeader(() => null).within()).rejects.toThrow('a was unpinned');
 });

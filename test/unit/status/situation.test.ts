@@ -13,6 +13,7 @@ async function shownAt(reports: readonly (number | null)[], storedMiB: number): 
     monoMs: () => nowMs,
     wallMs: () => nowMs,
     repairGraceMs: () => 0,
+    copiesMin: () => 2,
     shortRule: () => ({ enabled: true }),
     alerts: () => [],
   });

@@ -47,7 +47,13 @@ async function urlOfNewName(name: string, ...below: string[]): Promise<string> {
 /** Resolves with a remark for the report, which is mostly empty. */
 async function addPin(name: string, entry: LocalEntry, upload: SendUpload): Promise<string> {
   const url = urlOf(['v1', 'content'], { name });
-  const { renamedFrom } = await upload<AddedContent>({ method: 'POST', url, entry, title: name });
+  const { renamedFrom } = await upload<AddedContent>({
+    method: 'POST',
+    url,
+    entry,
+    title: name,
+    pinName: name,
+  });
   return renamedFrom ? ` ${renamedFrom} and ${name} have the same content, and share one pin.` : '';
 }
 

@@ -1,11 +1,14 @@
 /** Takes files and folders by drag and drop or from a file dialog, and shows their progress. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import type { FilePage, Pin } from '../../../src/client/generated/types.ts';
 import { prepare } from '../actions.tsx';
-import { authorization, errorOf } from '../api.ts';
+import { authorization, errorOf, get, urlOf } from '../api.ts';
 import { type LocalEntry, type LocalFolder, treeOfChosen, treeOfDropped } from './chosen-files.ts';
 import { archiveOf } from './folder-archive.ts';
 import { Meter } from './layout.tsx';
+
+const askEveryMs = 1000;
 
 interface UploadRequest {
   readonly method: 'POST' | 'PUT';
@@ -15,6 +18,8 @@ interface UploadRequest {
   readonly entry: LocalEntry;
   /** Stands beside the progress. */
   readonly title: string;
+  /** Set if the upload becomes a pin of this name. */
+  readonly pinName?: string;
 }
 
 export type SendUpload = <Answer>(request: UploadRequest) => Promise<Answer>;
@@ -39,6 +44,19 @@ function transmit<Answer>(
   });
 }
 
+/** How far the copies that the agent waits for have come. Only its answer has the CID. */
+async function percentCopied(name: string): Promise<number> {
+  const newest = { name, sort: 'date', descending: 'true', limit: 1 };
+  const [listed] = (await get<FilePage>(urlOf(['v1', 'files'], newest))).pins;
+  if (listed === undefined) return 0;
+  const { copies, min, bytes } = await get<Pin>(urlOf(['v1', 'pins', listed.cid]));
+  const shares = copies.map(({ verified, status }) =>
+    verified ? 1 : Math.min(1, (status?.bytesDone ?? 0) / (bytes || 1)),
+  );
+  const best = shares.sort((a, b) => b - a).slice(0, min);
+  return (100 * best.reduce((sum, share) => sum + share, 0)) / min;
+}
+
 interface UploadProps {
   readonly invitation: string;
   /** Why nothing can be added now. */
@@ -54,9 +72,25 @@ export function Upload({ invitation, blocked, store, makeFolder }: UploadProps):
   const [progress, setProgress] = useState<{ title: string; percent: number } | null>(null);
 
   const send: SendUpload = <Answer,>(request: UploadRequest) => {
-    const show = (percent: number): void => setProgress({ title: request.title, percent });
+    const { title, pinName } = request;
+    let isSent = false;
+    let hasEnded = false;
+    function show(percent: number): void {
+      isSent = percent >= 100;
+      setProgress({ title, percent });
+    }
+    async function showCopies(): Promise<void> {
+      if (!isSent) return;
+      const percent = pinName === undefined ? 100 : await percentCopied(pinName).catch(() => 0);
+      if (!hasEnded) setProgress({ title: `${title}: making copies`, percent });
+    }
+    const timer = setInterval(showCopies, askEveryMs);
     show(0);
-    return transmit<Answer>(request, show).finally(() => setProgress(null));
+    return transmit<Answer>(request, show).finally(() => {
+      hasEnded = true;
+      clearInterval(timer);
+      setProgress(null);
+    });
   };
 
   function onDrop(event: DragEvent): void {

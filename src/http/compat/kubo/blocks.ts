@@ -49,7 +49,7 @@ async function store(agent: Deps, cid: CID, bytes: Uint8Array, pins: boolean, at
   const isWhole = linksOf(cid, bytes).length === 0;
   const root = isWhole ? cid : CID.createV1(rawCode, cid.multihash);
   const car = Readable.from([carHeader([root]), sectionHead(root.bytes, bytes.length), bytes]);
-  await agent.pinset.pins.add({ car }, uploadOf(pins && isWhole ? {} : null));
+  await agent.pinset.pins.add({ car }, uploadOf(pins && isWhole ? {} : null, at));
   if (pins && !isWhole) await pinOne(agent.pinset.pins, `${cid}`, {}, writeOptionsOf(at.request));
   noteSubjects(at.request, [`${cid}`]);
 }

@@ -114,7 +114,8 @@ async function pinAdd(pinset: Agent['pinset'], call: Call) {
     const name = options.text('name') ?? (await findPin(pins, cid))?.name ?? '';
     return { cid, fields: { name, expiresAt: null } };
   });
-  const made = await pinAll(pins, await Promise.all(items), writeOptionsOf(request));
+  const how = { ...writeOptionsOf(request), signal: whenGone(call.reply) };
+  const made = await pinAll(pins, await Promise.all(items), how);
   return sendPins(call, made);
 }
 
@@ -134,9 +135,10 @@ async function pinUpdate(pinset: Agent['pinset'], call: Call) {
   const [from = '', to = ''] = await immutablePaths(pinset, call.args);
   const unpins = options.flag('unpin', true);
   const how = writeOptionsOf(call.request);
+  const signal = whenGone(call.reply);
   const old = await existingPin(pins, from);
-  const next = await pinOne(pins, to, await updatedFields(pins, old, to), how);
-  const waiting = { waitMs: updateMsMax, signal: whenGone(call.reply) };
+  const next = await pinOne(pins, to, await updatedFields(pins, old, to), { ...how, signal });
+  const waiting = { waitMs: updateMsMax, signal };
   if (unpins) await pins.unpinReplaced({ old: old.cid, next }, { ...how, ...waiting });
   return sendPins(call, [old, next]);
 }

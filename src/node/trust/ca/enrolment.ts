@@ -328,9 +328,9 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     custody: deps.keyStore,
   });
 
-  async function setRole(name: string, role: Role, zone: string | null, rank: number | null) {
+  async function setRole(...asked: Parameters<typeof roles.set>) {
     authority();
-    return roles.set(name, role, zone, rank);
+    return roles.set(...asked);
   }
 
   function onAuthority(from: PeerId): Uint8Array {

@@ -16,7 +16,7 @@ import type { EmitEvent } from '../../../wire/event.ts';
 import type { Certificate, Role } from '../../../wire/member.ts';
 import { commit } from '../../replica/commit.ts';
 import { unknownMember } from '../../replica/unknown-member.ts';
-import type { RoleSet } from '../api.ts';
+import type { RoleCheck, RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
 import { checkRank, inRole, whyNotRole } from '../rules/role-rules.ts';
 import type { Verifier } from '../verifier.ts';
@@ -51,7 +51,13 @@ export interface RolesDeps {
 
 export interface Roles {
   /** A null keeps the member's failure zone, or its rank within the role. */
-  set(name: string, role: Role, zone?: string | null, rank?: number | null): Promise<RoleSet>;
+  set(
+    name: string,
+    role: Role,
+    zone?: string | null,
+    rank?: number | null,
+    check?: RoleCheck,
+  ): Promise<RoleSet>;
 }
 
 const isSame = (a: Certificate, b: Certificate): boolean =>
@@ -133,6 +139,7 @@ export function createRoles(deps: RolesDeps): Roles {
     role: Role,
     zone: string | null = null,
     rank: number | null = null,
+    check?: RoleCheck,
   ): Promise<RoleSet> {
     checkRank(role, rank);
     const member = deps.members().find((one) => one.name === name);
@@ -142,17 +149,24 @@ export function createRoles(deps: RolesDeps): Roles {
     const { peerId } = next;
     const why = whyNotRole(deps.members(), peerId, next);
     if (why !== null) throw new AgentError('conflict', why);
-    return role === 'master' ? change(member, next) : demote(member, next);
+    return role === 'master' ? change(member, next) : demote(member, next, check);
   }
 
   /** A demoted master deletes the CA key, so a remaining master must have it. */
-  async function demote(member: Certificate, next: Certificate): Promise<RoleSet> {
+  async function demote(
+    member: Certificate,
+    next: Certificate,
+    check?: RoleCheck,
+  ): Promise<RoleSet> {
     const { custody } = deps;
     const isOwn = next.peerId === trust.own().member.peerId;
     const isOver = isOwn ? custody.part() : null;
     try {
       const why = await (isOwn ? custody.whyKept() : custody.whyLost(next.peerId));
-      if (why === null) return await change(member, next);
+      if (why === null) {
+        await check?.();
+        return await change(member, next);
+      }
       throw new AgentError(
         'conflict',
         `${member.name} stays a master: ${why}; start another master, or promote a member: ` +

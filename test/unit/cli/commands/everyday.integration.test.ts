@@ -3,7 +3,7 @@ import { chmodSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { addedNameRows } from '../../../../src/catalog/added-names.ts';
+import { addedAgainRows, addedNameRows } from '../../../../src/catalog/added-names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import type { FilePage } from '../../../../src/client/index.ts';
 import { removeOrphanedNames } from '../../../../src/pins/added-names.ts';
@@ -134,6 +134,17 @@ test('equal files keep their names until their pin goes, also if they are added 
   expect((await cli('pin', 'ls', '--name', 'jan')).out).not.toContain(cid);
   await removeOrphanedNames(agent);
   expect(queries['index.list'](agent.bench.db, addedNameRows.range).entries).toEqual([]);
+});
+
+test('a name leads to the content of its latest add, also if that was pinned before', async () => {
+  const { agent, write, cli, json } = await setUp();
+  for (const text of 'ABAB') {
+    await json('add', write('notes.txt', text));
+    expect((await json('ls', 'notes.txt')).cid).toBe((await json('add', write(text, text))).cid);
+  }
+  for (const text of 'AB') await cli('pin', 'rm', (await json('ls', text)).cid);
+  await removeOrphanedNames(agent);
+  expect(queries['index.list'](agent.bench.db, addedAgainRows.range).entries).toEqual([]);
 });
 
 test('an edit says what it did on a terminal and in the audit log, and a pipe gets the CID', async () => {

@@ -115,7 +115,9 @@ test('where pins share a name, reading takes the newest and says so, and changin
     expect(await cli(...words)).toMatchObject({ code: 4, err: expect.stringContaining('a CID') });
   expect((await cli('ls')).out.match(/^family \(older\) /gm)).toHaveLength(1);
   write('family/notes.txt', 'old');
-  expect((await cli('add', join(home, 'family'))).err).toContain(`takes the newer pin ${newest}`);
+  const again = await add('family');
+  expect(again).not.toBe(newest);
+  expect(await json('ls', 'family')).toMatchObject({ cid: again });
 });
 
 test("of a name's own pins, reading takes the current version, also after a rollback", async () => {

@@ -21,6 +21,8 @@ test.each<[string, string, Partial<TurnFacts>, boolean]>([
   ['a holder that is given up', 'pins', { unknownCopies: [{ overdue: true }] }, false],
   ['a holder after the limit', 'pins', { ...away, waitedMs: copiesWaitMsMax }, false],
   ['copies that another daemon stores', 'pins', { ...away, holdsCopies: false }, false],
+  ['writes that need every node', 'writes', away, false],
+  ['writes that need a holder that is away', 'writes-waiting', away, true],
   ['a re-hash', 'rehashing', {}, true],
 ])('%s (%s, %j) is waited for: %s', (_, code, facts, waits) => {
   expect(waitsFor(code, { ...calm, ...facts })).toBe(waits);

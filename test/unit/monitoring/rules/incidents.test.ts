@@ -444,3 +444,27 @@ test("a full disk leads to a renewal of Lotus, unless the members' chains differ
   expect(adviceIf('synced')).toMatch(/daemon renew lotus.* in time, which fetches a snapshot/);
   expect(adviceIf('disputed')).not.toContain('renew');
 });
+
+test('writes that can get too few copies are critical', () => {
+  const failing = (copiesMin: number) =>
+    incidentsWith({ 'worker-2': down }, { copiesMin }).filter(
+      ({ code }) => code === 'writes-failing',
+    );
+  expect(failing(3)).toEqual([]);
+  expect(failing(9)).toMatchObject([
+    { severity: 'critical', nodes: ['worker-2'], text: expect.stringContaining('needs 4 copies') },
+  ]);
+});
+
+test('a cluster of one lacks copies only of pins that have none', () => {
+  const well = { state: 'alive', lastSeenMs: 0, canVote: true, draining: false } as const;
+  const only = { name: 'master-1', role: 'master', version: '0.8.0', isVoter: true } as const;
+  const alone = (failed: number): Partial<Situation> => ({
+    members: [{ ...only, ...well, alarms: [], record: null }],
+    copiesMin: 2,
+    replication: { underReplicated: 5, fetching: 0, failed },
+    outlook: outlook({ tooFewNodes: 5 }),
+  });
+  expect(textsOf({}, alone(0))).toEqual([]);
+  expect(textsOf({}, alone(1))).toEqual([expect.stringContaining('1 pin has fewer copies')]);
+});

@@ -48,6 +48,8 @@ async function withSecret() {
 test('a private pin and its blocks look like content that does not exist', async () => {
   const { hidden, secret, set, read, tryAll, visit } = await withSecret();
   await set('draft', hidden.root);
+  // The owner's write has asked whether a member has the content.
+  read.length = 0;
   const version0 = CID.parse(hidden.root).toV0();
   for (const url of [
     `/ipfs/${hidden.root}`,
