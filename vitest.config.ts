@@ -165,6 +165,7 @@ const slowest = [
   'e2e/busy-buckets',
   'e2e/disk-sweep',
   'e2e/shared',
+  'e2e/backup-target',
   'daemons/forgotten-pins',
   'e2e/copies',
   'e2e/content',

@@ -10,6 +10,8 @@ const names = ['master-1', 'master-6', 'master-7', 'master-8', 'master-9'];
 const [s3Port = 0, ...gatewayPorts] = await freePorts(1 + names.length);
 const gatewayPortOf = (node: string): number => gatewayPorts[names.indexOf(node)] ?? 0;
 const cluster = await createCluster({
+  // No line of the log may show a key.
+  logLevel: 'debug',
   names,
   bare: names.slice(1),
   configOf: (node) => ({
