@@ -338,9 +338,21 @@ async function loseAnswerer(): Promise<boolean> {
     const others = names.filter((other) => other !== name);
     if (others.every((other) => blocksOf(cid, [storeOf(other)]) === null))
       findings.push(`lost: ${name} acknowledged ${cid}, and no other node has it`);
+    await call('DELETE', `/v1/pins/${cid}?confirmMany=true`);
   });
-  await call('DELETE', `/v1/pins/${cid}?confirmMany=true`);
   return true;
+}
+
+/** On loopback the copies often outrun a kill. In a pause, only a write that waits gets them. */
+async function loseAnswererInPause(): Promise<boolean> {
+  await insistOn('PUT', '/v1/pause', asJson({ owner: 'chaos' }));
+  const isDone = await loseAnswerer();
+  // If the answer to the first request is lost, each repeat gets 404.
+  await insist('the cluster is resumed', async () => {
+    if ((await call('DELETE', '/v1/pause')) !== null) return true;
+    return JSON.parse((await call('GET', '/status')) ?? '{}').paused === null;
+  });
+  return isDone;
 }
 
 async function act(): Promise<void> {
@@ -351,7 +363,7 @@ async function act(): Promise<void> {
   else if (kind < 7) await (round.hasDrains ? drain() : damage());
   else if (kind < 8) await addBurst();
   else if (kind < 10) await add(await folders.next());
-  else if (kind < 11) await loseAnswerer();
+  else if (kind < 11) await (prng.chance(0.5) ? loseAnswerer() : loseAnswererInPause());
   else await editFile();
 }
 
@@ -479,7 +491,7 @@ async function play(): Promise<number> {
   }
   await killing;
   if (round.predictions) await predictUnderEdits(round.predictions);
-  await insist('a node is lost at its answer', loseAnswerer);
+  await insist('a node is lost at its answer', loseAnswererInPause);
   // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
   await addEverywhere(await folders.next({ hasTwoCodecs: true }));
   const base = await folders.next({ hasTwoCodecs: true, isWide: true });
