@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { createPrng } from '../../src/base/prng.ts';
+import { undoPointsMax } from '../../src/catalog/name-undo.ts';
 import { filesOfTar, tarOf, wideFiles } from './folders.ts';
 import { createNameCluster, eventually, type NodeName, nodes } from './name-cluster.ts';
 import { tarType } from './requests.ts';
@@ -94,7 +95,8 @@ test(`${edits} edits and ${kills} kills leave only the kept versions, and \`name
 
   const versions = () => cidsAt('/v1/names/soak/history?consistency=linearizable', 'versions');
   await comeToRest(versions);
-  expect((await versions()).length).toBeLessThanOrEqual(15);
+  // The run touches at most two hours, and each keeps its oldest undo point.
+  expect((await versions()).length).toBeLessThanOrEqual(15 + undoPointsMax + 2);
   for (const node of nodes) {
     const { bytes } = await must(node, 'GET /v1/content/@soak');
     // `toEqual` takes minutes for maps of this size.
