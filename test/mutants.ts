@@ -228,8 +228,19 @@ export const targets: readonly Target[] = [
         'The queue refuses a late edit too. Only the cause in the message may differ.',
     },
   },
-  { file: 'src/catalog/name-undo.ts', tests: ['test/unit/names/undo.test.ts'] },
-  { file: 'src/names/undo-points.ts', tests: ['test/unit/names/undo.test.ts'] },
+  {
+    file: 'src/catalog/name-undo.ts',
+    tests: ['test/unit/names/undo.test.ts'],
+    reasons: { 'without if (record === null) continue;': 'A surplus row goes with its name.' },
+  },
+  {
+    file: 'src/names/undo-points.ts',
+    tests: ['test/unit/names/undo.test.ts'],
+    reasons: {
+      'if (full.size === 0 && points.size === 0) return points;': 'It only saves a query.',
+      'without if (full.size === 0 || points.size === 0) return points;': 'It only saves a query.',
+    },
+  },
   { file: 'src/names/edit/runs.ts', only: /isPoint|undoPoints/, tests: editTests('runs') },
   { file: 'src/names/edit/entry.ts', tests: editTests('entry', 'editor') },
   {
