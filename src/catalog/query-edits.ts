@@ -18,6 +18,7 @@ import {
   unusedTicket,
 } from './edit-rows.ts';
 import { type Holds, holdsGet } from './holds.ts';
+import { limitFenceAt } from './limit-fences.ts';
 import { type Lineage, lineageOf, type NameState } from './name-lineage.ts';
 import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } from './names.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
@@ -83,6 +84,8 @@ export interface EditRows {
   readonly record: NameRecord | null;
   /** Counted only if the name is new. */
   readonly names: number;
+  /** The fence of that limit, if the name is new. */
+  readonly namesFence?: { readonly version: LogIndex } | null;
   /** The fence of the leases. */
   readonly fence: LogIndex;
   /** The holds of the new state, and then those of the versions that edits have made. */
@@ -103,6 +106,7 @@ export const editsRows = defineQuery(
     return {
       record,
       names: record === null ? namesCount(db, {}) : 0,
+      ...(record === null && { namesFence: indexGet(db, limitFenceAt('names')) }),
       fence: fenceOf(db).leases,
       holds: holdsGet(db, { cids }) as [Holds, ...Holds[]],
       hasTombstone: tombstonesGet(db, { cid }) !== null,

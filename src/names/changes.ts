@@ -5,6 +5,7 @@ import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { fenceOfAll } from '../catalog/edit-rows.ts';
 import { belongsToHolders } from '../catalog/holds.ts';
+import { limitFenceAt } from '../catalog/limit-fences.ts';
 import { undoPointsOf } from '../catalog/name-undo.ts';
 import { noName } from '../catalog/name-versions.ts';
 import {
@@ -57,7 +58,13 @@ import type { PinFields } from '../wire/pin-fields.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import type { NameDeps, PolicyDeps } from './api.ts';
 import type { WantedPolicy } from './bucket-policy.ts';
-import { checkNameCount, checkVersion, checkVersionCount, versionsMax } from './edit/rules.ts';
+import {
+  checkNameCount,
+  checkVersion,
+  checkVersionCount,
+  passNamesFence,
+  versionsMax,
+} from './edit/rules.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
 import { asUnmoved, holdVersion, type PinCommands, planStaging } from './staging.ts';
@@ -146,10 +153,13 @@ export async function changeName<T>(
   return afterLocalApply(deps, change, result);
 }
 
-export async function checkNewName(deps: CatalogWriter): Promise<void> {
+/** Resolves with the commands that keep the name's creation within the limit. */
+export async function checkNewName(deps: CatalogWriter): Promise<SimpleCommand[]> {
+  const { value: fence } = await deps.query('index.get', limitFenceAt('names'), localRead);
   const { value: names } = await deps.query('names.count', {}, localRead);
   await deps.features.require('names');
   checkNameCount(names);
+  return passNamesFence(fence, names);
 }
 
 /** The pin of the name's current version. */
@@ -229,7 +239,7 @@ async function planMove(
   const commands = rules.moveCommands(old, wanted, [...hold, ...domains, ...marks]);
   if (isSameCid)
     return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
-  if (old === null) await checkNewName(deps);
+  if (old === null) commands.push(...(await checkNewName(deps)));
   else {
     const points = undoPointsOf(old.versions, settings, Number.NEGATIVE_INFINITY);
     const count = old.versions.length - points.size;

@@ -2,9 +2,11 @@
 
 import type { CidText, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
-import type { PublicRoots } from '../catalog/public.ts';
+import { limitFenceAt, passLimitFence } from '../catalog/limit-fences.ts';
+import { type PublicRoots, publicPinsMax } from '../catalog/public.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
-import { commit } from '../node/replica/commit.ts';
+import { commit, type Plan } from '../node/replica/commit.ts';
+import { commitInOrder } from '../node/replica/commit-queue.ts';
 import { latestRead, localRead, type Reading } from '../pins/api.ts';
 import { blockLoader, resolveCid } from '../pins/references.ts';
 import { within } from '../system/deadline.ts';
@@ -60,11 +62,17 @@ export async function setPublic(
     const isOutdated = !result.ok && result.code === 'not-found';
     return isOutdated ? { ...result, code: 'conflict', version: 0 } : result;
   }
-  await commit(propose, async () => {
+  async function plan(): Promise<Plan<null>> {
     const { value: pin } = await deps.query('pins.get', { cid }, how);
+    const { value: fence } = await deps.query('index.get', limitFenceAt('public-pins'), localRead);
     const roots = await publicRoots(deps);
     const commands = isPublic ? publishCommands(cid, pin, roots) : unpublishCommands(cid, roots);
+    if (isPublic && commands.length > 0)
+      commands.push(...passLimitFence('public-pins', fence, publicPinsMax - roots.pins.length));
     return { commands, result: () => null };
-  });
+  }
+  // Making a pin private waits for no other change.
+  const change = { node: deps, subject: 'the public pins', timeoutMs };
+  await (isPublic ? commitInOrder(change, propose, plan) : commit(propose, plan));
   return { cid, public: await isPublicRoot(deps, cid, how) };
 }

@@ -6,6 +6,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { Ms } from '../base/brand.ts';
+import { isNearLimit, limitFenceAt, passLimitFence } from '../catalog/limit-fences.ts';
 import { pinPut, replacing } from '../catalog/pin-request.ts';
 import {
   begunAtMsOf,
@@ -25,8 +26,9 @@ import { joinFiles } from '../content/formats/objects/joined-file.ts';
 import { addOptionsOf, stagingTargetOf } from '../names/edit-content.ts';
 import { checkQuotaForGrowth } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
-import { commit } from '../node/replica/commit.ts';
-import { localRead, plainWrite } from '../pins/api.ts';
+import { commit, type Plan } from '../node/replica/commit.ts';
+import { commitInOrder } from '../node/replica/commit-queue.ts';
+import { latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { waitForHolders } from '../pins/holder-wait.ts';
 import { blockLoader } from '../pins/references.ts';
@@ -106,11 +108,23 @@ export async function beginUpload(
   if (row.key.endsWith('/')) throw folderWithBytes();
   await bucketOf(context, caller, bucket);
   const open = { ...rangeBelow(uploadRows, bucket), limit: uploadsMax };
-  if ((await deps.query('index.list', open, localRead)).value.entries.length >= uploadsMax)
-    throw new S3Error('InvalidRequest', `${bucket} has ${uploadsMax} open uploads; abort some`);
-  const id = uploadIdOf(deps.clusterWallMs(), randomBytes(10).toString('hex'));
-  const commands = [uploadRows.put(uploadRowId({ bucket, id }), row, 0)];
-  return commit(proposerOf(deps, plainWrite), async () => ({ commands, result: () => id }));
+  const freeNow = async (): Promise<number> =>
+    uploadsMax - (await deps.query('index.keys', open, localRead)).value.keys.length;
+  async function plan(attempt: number): Promise<Plan<string>> {
+    const how = attempt === 1 ? localRead : latestRead();
+    const { value: fence } = await deps.query('index.get', limitFenceAt('uploads'), how);
+    const free = await freeNow();
+    if (free <= 0)
+      throw new S3Error('InvalidRequest', `${bucket} has ${uploadsMax} open uploads; abort some`);
+    const id = uploadIdOf(deps.clusterWallMs(), randomBytes(10).toString('hex'));
+    const put = uploadRows.put(uploadRowId({ bucket, id }), row, 0);
+    return { commands: [put, ...passLimitFence('uploads', fence, free)], result: () => id };
+  }
+  const propose = proposerOf(deps, plainWrite);
+  const change = { node: deps, subject: 'the open uploads', timeoutMs: plainWrite.timeoutMs };
+  return isNearLimit(await freeNow())
+    ? commitInOrder(change, propose, plan)
+    : commit(propose, plan);
 }
 
 /** In the order in which they began. */

@@ -18,7 +18,7 @@ import type { EditRows } from '../../catalog/query-edits.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { pinKindOf } from '../../wire/pin-kind.ts';
-import { checkNameCount, checkVersionCount, holdCommands } from './rules.ts';
+import { checkNameCount, checkVersionCount, holdCommands, passNamesFence } from './rules.ts';
 import { beforeEdit, planCompaction } from './runs.ts';
 
 /** S3 clients expect the space of what they overwrite or delete to come back. */
@@ -123,6 +123,7 @@ export function planEntry(state: NewState, rows: EditRows, context: EntryContext
   return [
     ...writeName(name, record, { versions, settings }),
     ...pinCommands(state, rows),
+    ...(record === null ? passNamesFence(rows.namesFence ?? null, rows.names) : []),
     ...[...dropped.values()].flatMap((held) => release(held, { name })),
     ...(wantsIndex && !isDeferred ? [requestIndexing(cid)] : []),
   ];

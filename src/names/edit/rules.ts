@@ -3,6 +3,7 @@ import type { LogIndex } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
 import { type Holds, holdForName } from '../../catalog/holds.ts';
+import { passLimitFence } from '../../catalog/limit-fences.ts';
 import {
   type NameRecord,
   type NameSettings,
@@ -33,6 +34,12 @@ export function checkNameCount(names: number): void {
   if (names >= namesMax)
     throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
 }
+
+/** Goes with the creation of a name. */
+export const passNamesFence = (
+  fence: { readonly version: LogIndex } | null,
+  names: number,
+): SimpleCommand[] => passLimitFence('names', fence, namesMax - names);
 
 /** Whether a name with `count` versions may get one more. */
 export function checkVersionCount(name: string, count: number, isVerified: boolean): void {

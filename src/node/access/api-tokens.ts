@@ -8,6 +8,7 @@ import type { LogIndex, Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import { refill } from '../../base/token-bucket.ts';
+import { limitFenceAt, passLimitFence } from '../../catalog/limit-fences.ts';
 import type { IndexedQuery } from '../../store/api.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
@@ -23,6 +24,8 @@ import type { Command, CommandResult } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import { defineRow, type Row } from '../../wire/row.ts';
 import { accessKeyIdOf, secretAccessKeyOf } from '../../wire/s3-key.ts';
+import type { Plan } from '../replica/commit.ts';
+import { commitInOrder } from '../replica/commit-queue.ts';
 import type { AdminSignatures } from './admin-signatures.ts';
 import type { ApiToken, ApiTokens, Caller, S3Seed } from './api.ts';
 
@@ -120,10 +123,31 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     return true;
   }
 
-  async function write(command: Command, timeoutMs: Ms): Promise<void> {
+  async function propose(command: Command, timeoutMs: Ms): Promise<CommandResult> {
     const result = await deps.propose(command, timeoutMs);
-    if (!result.ok) throw new AgentError(result.code, result.detail);
     if (deps.appliedIndex() < result.index) await tryCatchUp();
+    return result;
+  }
+
+  async function write(command: Command, timeoutMs: Ms): Promise<void> {
+    const result = await propose(command, timeoutMs);
+    if (!result.ok) throw new AgentError(result.code, result.detail);
+  }
+
+  /** Resolves with the tokens that have ended. */
+  function add(id: string, row: ApiTokenRow, timeoutMs: Ms): Promise<Stored[]> {
+    async function plan(): Promise<Plan<Stored[]>> {
+      const { value: fence } = await deps.query('index.get', limitFenceAt('api-tokens'));
+      const all = await readAll();
+      const ended = all.filter((stored) => describe(stored, row.createdAtMs).state !== 'active');
+      const free = activeMax - (all.length - ended.length);
+      if (free <= 0)
+        throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
+      const commands = [tokenRows.put(id, row, 0), ...passLimitFence('api-tokens', fence, free)];
+      return { commands, result: () => ended };
+    }
+    const change = { node: deps, subject: 'the API tokens', timeoutMs };
+    return commitInOrder(change, (command) => propose(command, timeoutMs), plan);
   }
 
   async function verify(text: string, isChange: boolean): Promise<Caller> {
@@ -180,11 +204,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     async create({ scope, name, only = null, s3 = false, ttlMs }, by, timeoutMs) {
       if (only !== null && scope === 'admin')
         throw new AgentError('bad-request', 'a token for one name has the scope read or write');
-      const all = await readAll();
       const nowMs = clock.wallMs();
-      const ended = all.filter((stored) => describe(stored, nowMs).state !== 'active');
-      if (all.length - ended.length >= activeMax)
-        throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
       const seed = s3 ? await deps.s3Seed.current() : null;
       const id = randomBytes(6).toString('hex');
       const token = apiTokenText(id, randomBytes(32).toString('hex'));
@@ -201,7 +221,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
         revokedBy: null,
       };
       if (scope === 'admin') row.signature = await signatures.sign(row);
-      await write(tokenRows.put(id, row, 0), timeoutMs);
+      const ended = await add(id, row, timeoutMs);
       const commands = ended.slice(endedMax).map((old) => tokenRows.remove(old.id));
       // If this fails, the next creation removes them.
       if (commands.length > 0)

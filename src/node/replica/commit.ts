@@ -3,6 +3,8 @@
  * so the catalog refuses them if another change came between, and the change is planned again.
  */
 import { hash } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import { backoffMs } from '../../base/backoff.ts';
 import type { LogIndex } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
@@ -10,6 +12,9 @@ import type { Command, CommandResult, SimpleCommand } from '../../wire/command.t
 import type { ProposeOptions } from './proposer.ts';
 
 const attemptsMax = 20;
+/** After so many attempts, random pauses spread the rivals out. */
+const hastyAttempts = 3;
+const spread = { firstMs: 10, maxMs: 200 };
 
 export interface Plan<T> {
   /** The commands are applied together or not at all. Without any, nothing is proposed. */
@@ -52,13 +57,27 @@ export function appliedOf(result: CommandResult): Extract<CommandResult, { ok: t
 const isOutdated = (result: CommandResult): boolean =>
   !result.ok && result.code === 'conflict' && result.version !== undefined;
 
-/** Throws `overloaded` if other changes keep coming between. `subject` is for its text. */
+export const overloadedBy = (subject: string): AgentError =>
+  new AgentError('overloaded', `too many changes of ${subject} at once; try again`);
+
+async function pauseOrGiveUp(attempts: number): Promise<boolean> {
+  if (attempts >= attemptsMax) return false;
+  if (attempts > hastyAttempts)
+    await wait(Math.random() * backoffMs(spread, attempts - hastyAttempts));
+  return true;
+}
+
+/**
+ * Throws `overloaded` if other changes keep coming between. `subject` is for its text. `goesOn` is
+ * asked after each such attempt.
+ */
 export async function commit<T>(
   propose: Propose,
   plan: (attempt: number) => Promise<Plan<T>>,
   subject = 'the same records',
+  goesOn: (attempts: number) => boolean | Promise<boolean> = pauseOrGiveUp,
 ): Promise<T> {
-  for (let attempt = 1; attempt <= attemptsMax; attempt++) {
+  for (let attempt = 1; attempt === 1 || (await goesOn(attempt - 1)); attempt++) {
     const { commands, isConditional = false, isAvoidable, result } = await plan(attempt);
     const [first] = commands;
     if (first === undefined) return result(null);
@@ -69,5 +88,5 @@ export async function commit<T>(
     const { index, value } = appliedOf(outcome);
     return result(index, value);
   }
-  throw new AgentError('overloaded', `too many changes of ${subject} at once; try again`);
+  throw overloadedBy(subject);
 }

@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { release } from '../../catalog/holds.ts';
-import { commit, type Plan } from '../../node/replica/commit.ts';
+import type { Plan } from '../../node/replica/commit.ts';
+import { commitInOrder } from '../../node/replica/commit-queue.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RequestedPin } from '../../wire/pinning.ts';
 import type { Row } from '../../wire/row.ts';
@@ -50,7 +51,6 @@ function timeIn(id: string): Ms | null {
 }
 
 export function createPinningRequests(deps: PinDeps, hints: ProviderHints): PinningRequests {
-  const queues = new Map<CidText, Promise<unknown>>();
   let newestMs = 0;
 
   async function statusOf({ id, createdMs, cid, pin }: PinningRequest): Promise<RequestStatus> {
@@ -85,11 +85,9 @@ export function createPinningRequests(deps: PinDeps, hints: ProviderHints): Pinn
   }
 
   /** Changes of one CID would conflict, so this node makes them one after the other. */
-  function commitInOrder<T>(cid: CidText, plan: () => Promise<Plan<T>>): Promise<T> {
-    const run = (): Promise<T> => commit(proposerOf(deps, plainWrite), plan);
-    const mine = (queues.get(cid) ?? Promise.resolve()).then(run, run);
-    queues.set(cid, mine);
-    return mine.finally(() => queues.get(cid) === mine && queues.delete(cid));
+  function commitFor<T>(cid: CidText, plan: () => Promise<Plan<T>>): Promise<T> {
+    const change = { node: deps, subject: `the pin ${cid}`, timeoutMs: plainWrite.timeoutMs };
+    return commitInOrder(change, proposerOf(deps, plainWrite), plan);
   }
 
   const list = createListing(deps, statusOf);
@@ -103,7 +101,7 @@ export function createPinningRequests(deps: PinDeps, hints: ProviderHints): Pinn
       // The request keeps the CID of a name, since clients parse that field.
       const pin = { ...asked, cid: await resolveToText(deps, asked.cid, latestRead()) };
       const { cid } = pinTargetOf(pin.cid);
-      const made = await commitInOrder(cid, async () => {
+      const made = await commitFor(cid, async () => {
         const old = replaced === undefined ? { cids: [], removal: [] } : await heldBy(replaced);
         const holds = await holdsOf(deps, cid, latestRead());
         newestMs = Math.max(Date.now(), newestMs + 1);
@@ -118,7 +116,7 @@ export function createPinningRequests(deps: PinDeps, hints: ProviderHints): Pinn
       return now.status === 'failed' ? { ...now, status: 'queued', info: {} } : now;
     },
     remove: async (id) =>
-      commitInOrder((await find(id)).value.cid, async () => {
+      commitFor((await find(id)).value.cid, async () => {
         const { cids, removal } = await heldBy(id);
         const releases = await planRequestRelease(deps, cids, { keepPin: false });
         return { commands: [...removal, ...releases], result: () => undefined };

@@ -3,12 +3,14 @@ import { hash, randomBytes } from 'node:crypto';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Holds } from '../../catalog/holds.ts';
+import { limitFenceAt, passLimitFence } from '../../catalog/limit-fences.ts';
 import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
+import { commitInOrder } from '../../node/replica/commit-queue.ts';
 import { latestRead, localRead, plainWrite, type Reading } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
 import { blockLoader, followingName, pinTargetOf, resolveName } from '../../pins/references.ts';
@@ -17,7 +19,7 @@ import { checkUnlimited } from '../../pins/rights.ts';
 import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
 import type { PublishDeps } from '../api.ts';
-import { checkNewShare, hasEnded, shareCommands, sourcePinOf } from './rules.ts';
+import { checkNewShare, hasEnded, shareCommands, sharesMax, sourcePinOf } from './rules.ts';
 
 export interface ShareRequest {
   /** A pin's CID or `@NAME`, with or without a path. */
@@ -42,6 +44,13 @@ export async function listShares(deps: PublishDeps, how: Reading): Promise<Share
   const rows = (await allShares(deps, how)).map(({ value }) => value);
   const active = rows.filter((row) => !hasEnded(row, shareClockMs(deps)));
   return active.sort((a, b) => b.createdAtMs - a.createdAtMs);
+}
+
+/** Below the limit, it also counts the ended shares, which saves reading the rows. */
+async function countShares(deps: PublishDeps): Promise<number> {
+  const range = { ...shareRows.range, limit: sharesMax };
+  const { keys } = (await deps.query('index.keys', range, localRead)).value;
+  return keys.length < sharesMax ? keys.length : (await listShares(deps, localRead)).length;
 }
 
 /** The holds of the pin that a path starts at. Follows a name whose edits replace that pin. */
@@ -82,10 +91,13 @@ export async function createShare(
   checkUnlimited(caller, 'write');
   const how = latestRead(timeoutMs);
   await deps.features.require('shares');
-  checkNewShare((await listShares(deps, how)).length);
   const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
   const { root, pin, ...found } = await locate(deps, path, how);
-  return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
+  const change = { node: deps, subject: 'the shares', timeoutMs };
+  return commitInOrder(change, proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
+    const { value: fence } = await deps.query('index.get', limitFenceAt('shares'), how);
+    const shares = await countShares(deps);
+    checkNewShare(shares);
     const createdAtMs = shareClockMs(deps);
     const share: ShareRow = {
       ...found,
@@ -97,9 +109,13 @@ export async function createShare(
       expiresAtMs: Math.round(createdAtMs + ttlMs),
       isRemoved: false,
     };
-    const own = await holdsOf(deps, found.cid, how);
+    const own = await holdsOf(deps, found.cid, localRead);
     const source = await holdsOf(deps, root, localRead);
-    return { commands: shareCommands(share, own, source, pin), result: () => ({ share, secret }) };
+    const commands = [
+      ...shareCommands(share, own, source, pin),
+      ...passLimitFence('shares', fence, sharesMax - shares),
+    ];
+    return { commands, result: () => ({ share, secret }) };
   });
 }
 

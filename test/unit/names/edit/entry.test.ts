@@ -146,6 +146,10 @@ test("the name takes over the pin of an upload, but not a user's", () => {
 
 test('the limits on names and versions apply to edits', () => {
   expect(() => plan([], {}, { names: namesMax })).toThrow('which is the limit');
+  const last = plan([], {}, { names: namesMax - 1, namesFence: { version: 7 } });
+  expect(last).toContainEqual(
+    expect.objectContaining({ key: '$bw/limit-fence/names', expectedVersion: 7 }),
+  );
   expect(() => plan(Array(versionsMax.verified).fill('a synced'))).toThrow('200 versions');
 });
 

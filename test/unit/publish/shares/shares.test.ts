@@ -1,7 +1,8 @@
 /** What a share keeps pinned, and when it is refused, on a real catalog. */
 import { describe, expect, test } from 'vitest';
+import { passLimitFence } from '../../../../src/catalog/limit-fences.ts';
 import { sharesMax } from '../../../../src/publish/shares/rules.ts';
-import { shareRows } from '../../../../src/wire/share.ts';
+import { type ShareRow, shareRows } from '../../../../src/wire/share.ts';
 import { featuresOf } from '../../features.ts';
 import { useSharedName } from './shared-name.ts';
 
@@ -96,6 +97,16 @@ describe('a refusal changes nothing', () => {
     await share('@family');
     const [row] = await agent.pinset.shares.list({ consistency: 'local', timeoutMs: 1000 });
     for (let at = 1; row && at < sharesMax; at++) bench.run(shareRows.put(`${at}`, row));
+    expect((await ask('@family')).body.detail).toContain('there are 1000 shares');
+  });
+
+  test('if another node takes the last place meanwhile', async () => {
+    const { ask, share, agent, bench, meanwhile } = await setUp();
+    await share('@family');
+    const [row] = await agent.pinset.shares.list({ consistency: 'local', timeoutMs: 1000 });
+    for (let at = 2; row && at < sharesMax; at++) bench.run(shareRows.put(`${at}`, row));
+    const rival = [shareRows.put('rival', row as ShareRow), ...passLimitFence('shares', null, 1)];
+    meanwhile.push(async () => void bench.run({ type: 'batch', commands: rival }));
     expect((await ask('@family')).body.detail).toContain('there are 1000 shares');
   });
 });
