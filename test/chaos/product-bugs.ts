@@ -152,4 +152,19 @@ export const productBugs: readonly ProductBug[] = [
     isFleet: true,
     finding: /lost: /,
   },
+  {
+    name: 'pin-on-root',
+    what: "the agent's kubo pin of a copy is the one that ipfs-cluster removes",
+    edits: [
+      {
+        file: 'content/stores/kubo/pin-keeper.ts',
+        find: '? null : wrapperOf(root);',
+        replace: '? null : root;',
+      },
+    ],
+    faults: ['unpin and collection'],
+    at: 'leader',
+    isFleet: true,
+    finding: /lost: /,
+  },
 ];

@@ -6,6 +6,8 @@ import type { Prng } from '../../../src/base/prng.ts';
 import { until } from '../../e2e/ask.ts';
 import type { ChaosNode } from '../cluster.ts';
 import { contentPort, meshPort } from '../network.ts';
+import { unpinAndCollect } from './collection.ts';
+import type { FleetFile } from './files.ts';
 import { type Fleet, type Program, peerTypeOf, signalAll } from './machines.ts';
 
 export const powerCutOfAll = 'power cut of all machines';
@@ -25,11 +27,15 @@ export interface Strike {
   /** The machine to hit, unless the fault hits all. */
   readonly node: ChaosNode;
   readonly ms: number;
+  /** A file that a name points to. */
+  readonly named: FleetFile;
 }
 
 export interface FleetFault {
   readonly name: string;
   readonly needsPeers?: boolean;
+  /** Only where ipfs-cluster's pins are Bellwether's. */
+  readonly needsOnePinset?: boolean;
   /** False: the fleet has refused a command, as it may while it recovers. */
   readonly strike: (strike: Strike) => Promise<boolean | undefined>;
 }
@@ -137,6 +143,11 @@ export const fleetFaults: readonly FleetFault[] = [
     name: 'wiped pinsets of all services',
     needsPeers: true,
     strike: (it) => wipePinsets(it, it.fleet.services),
+  },
+  {
+    name: 'unpin and collection',
+    needsOnePinset: true,
+    strike: ({ fleet, named, prng }) => unpinAndCollect(fleet, named, prng.pick(fleet.services)),
   },
   { name: 'switchover', strike: (it) => command(it, 'switchover') },
   { name: 'restart in turn', strike: restartInTurn },

@@ -14,6 +14,7 @@ import type { ChaosNode } from '../cluster.ts';
 import { createPredictions } from '../predictions.ts';
 import type { Round, RoundResult } from '../round.ts';
 import { startClients } from './clients.ts';
+import { addNamedFile, unpinAndCollect } from './collection.ts';
 import { type FleetFault, fleetFaults, powerCutOfAll, withCutPorts } from './faults.ts';
 import { createFile, type FleetFile, markUnnotedPins, record } from './files.ts';
 import { judge, unreadyDaemons } from './judge.ts';
@@ -70,6 +71,7 @@ function* schedule(): Generator<FleetFault> {
     );
   const others = fleetFaults
     .filter(({ name, needsPeers }) => name !== powerCutOfAll && (fleet.hasPeers || !needsPeers))
+    .filter(({ needsOnePinset }) => engine === 'ipfs-cluster' || !needsOnePinset)
     .map(({ name }) => name);
   const waiting: string[] = [];
   for (let i = 0; ; i++) {
@@ -87,11 +89,11 @@ async function pickTarget(): Promise<ChaosNode> {
   return fleet.nodes.find((_, i) => pages[i]?.election.acting) ?? any;
 }
 
-async function burn(): Promise<void> {
+async function burn(named: FleetFile): Promise<void> {
   const endMs = performance.now() + round.seconds * 1000;
   for (const fault of schedule()) {
     const node = await pickTarget();
-    const strike = { fleet, prng: prng.fork(), node, ms: 2000 + prng.int(10_000) };
+    const strike = { fleet, prng: prng.fork(), node, named, ms: 2000 + prng.int(10_000) };
     say(`${fault.name}; ${node.name}, ${strike.ms} ms`);
     const hit = () => fault.strike(strike);
     const isDone = await (prng.chance(0.25) ? withCutPorts(strike, hit) : hit());
@@ -125,15 +127,23 @@ async function play(): Promise<void> {
   for (const node of fleet.nodes) fleet.cluster.start(node);
   await fleet.cluster.leader(deadlineMs);
   await untilDaemonsRun();
+  const named = await addNamedFile(users);
   say('the clients begin');
   const stopClients = startClients(users);
-  await untilWarm().then(burn).finally(stopClients);
+  await untilWarm()
+    .then(() => burn(named))
+    .finally(stopClients);
   await judge(fleet, files, { name: 'after the faults', postponed: 'not freed' });
   if (round.predictions) {
     await predictions.carryOutSome(round.predictions);
     await judge(fleet, files, { name: 'after the predictions', postponed: 'not freed' });
   }
-  if (engine === 'ipfs-cluster') await pinAndUnpinQuietly(users);
+  if (engine === 'ipfs-cluster') {
+    await pinAndUnpinQuietly(users);
+    say('an unpin and a collection in ipfs-cluster');
+    const isDone = async () => (await unpinAndCollect(fleet, named, fleet.first)) || null;
+    await until('ipfs-cluster unpins and collects', isDone, { deadlineMs, everyMs: 500 });
+  }
   const [machine] = await judge(fleet, files, { name: 'before the backup' });
   say('backing up and restoring');
   await backUpAndRestore(present(machine, 'a reading').catalog);
