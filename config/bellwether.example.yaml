@@ -116,7 +116,7 @@ log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
   cutEntries: 20000       # most applied entries between log compactions
 
-# See docs/alerts.md. Give the same receivers to all nodes that may lead.
+# See docs/alerts.md. Give each receiver to at least two masters or workers.
 alerts:
   receivers: []
   # receivers:
@@ -167,6 +167,7 @@ daemons:
   #   ports: { rpc: 5001, gateway: 8080, swarm: 4001 } # a busy port is replaced by the next free one
   #   network: public # local: restricted to this machine, until set to public
   #   privateNetwork: true # connect only to daemons with the cluster's network key, until set to false
+  #                        # default: true for a new kubo that stores copies, unless network is set
   #   storageMax: 100000000000      # repository limit in bytes; default: the disk's size
   #   limits: { memoryBytes: 2000000000, files: 8192, cpus: 2 }
   #   autoHeal: true
