@@ -1,7 +1,7 @@
 /**
  * Gives a managed follower the blocks of its pins while the fleet has private and public kubos. A
- * follower fetches only through its kubo, and those two kinds can't connect. A service needs no
- * such help, because its agent brings each copy into kubo.
+ * follower fetches only through its kubo, and those two kinds can't connect. A service's agent
+ * brings each copy into kubo anyway, so its pins only have to be told of the blocks.
  */
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
@@ -9,6 +9,7 @@ import { wantedCid } from '../../content/formats/cid-text.ts';
 import { ownQueue, recover } from '../../daemons/cluster/rest.ts';
 import { type DaemonClient, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
 import { importCar } from '../../daemons/kubo/import-car.ts';
+import { wakeWaiters } from '../../daemons/kubo/wake-waiters.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -50,18 +51,22 @@ export function createFollowerFeed(deps: FollowerFeedDeps): Pick<ReconcileLoop, 
     await ask((...how) => importCar(to.kubo, deps.car(cid), ...how)).finally(() =>
       tried.set(theirs, true),
     );
+    if (state === 'pinning') await ask((signal) => wakeWaiters(to.kubo, signal));
     if (state === 'pin_error') await ask((signal) => recover(to.follower, theirs, signal, true));
   }
 
   async function round(): Promise<undefined> {
     const node = deps.node();
+    const members = node?.directory.configuration().members ?? [];
+    if (node === null || !members.some(({ peerId }) => deps.isInOtherNetwork(peerId))) return;
+    const ipfs = deps.daemons().one('ipfs');
+    const kubo = ipfs.endpoint();
+    if (kubo === null || ipfs.view().state !== 'running') return;
+    await ask((signal) => wakeWaiters(kubo, signal));
     const daemon = deps.daemons().one('ipfs_cluster_follow');
     const { mode, state, finding } = daemon.view();
-    if (node === null || mode !== 'managed' || state !== 'running' || finding === null) return;
-    const { members } = node.directory.configuration();
-    if (!members.some(({ peerId }) => deps.isInOtherNetwork(peerId))) return;
-    const [endpoint, kubo] = [daemon.endpoint(), deps.daemons().one('ipfs').endpoint()];
-    if (endpoint === null || kubo === null) return;
+    const endpoint = daemon.endpoint();
+    if (mode !== 'managed' || state !== 'running' || finding === null || endpoint === null) return;
     await withClient(endpoint, async (follower) => {
       const own = String(finding.facts.peer_id);
       for (const entry of await ask((...how) => ownQueue(follower, own, ...how)))

@@ -148,6 +148,7 @@ const own: Readonly<Record<string, string>> = {
   'content/stores/kubo/repo-files.ts': "the local kubo's own files, parsed under a catch",
   'content/stores/kubo/kubo-holds.ts':
     "CIDs of the local kubo's pins; an error only ends a collection",
+  'daemons/kubo/wake-waiters.ts': 'CIDs that the local kubo waits for; an error only ends a round',
   'daemons/kubo/agent-pins.ts': "CIDs of kubo's pins, decoded under a catch",
   'content/transfer/sources/member-kubos.ts':
     "a member's CID of at most 256 bytes, decoded under a catch",
