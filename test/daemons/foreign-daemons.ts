@@ -140,6 +140,8 @@ export interface ServiceOptions {
   readonly secret?: string;
   /** Multiaddr of a peer to join. */
   readonly peer?: string;
+  /** Further settings. */
+  readonly env?: NodeJS.ProcessEnv;
 }
 
 /** An ipfs-cluster-service of its own cluster, as its `init` makes it. A restart keeps its ports. */
@@ -164,6 +166,7 @@ export async function startService(options: ServiceOptions): Promise<ForeignServ
     // Who misses the first word of a pin hears of it by the next of these; a minute as it comes.
     CLUSTER_CRDT_REBROADCASTINTERVAL: '5s',
     CLUSTER_MDNSINTERVAL: '0s',
+    ...options.env,
   };
   if (!existsSync(join(folder, 'service.json')))
     execFileSync(daemonBinary('ipfs-cluster-service'), ['init'], { env, stdio: 'ignore' });
