@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { present } from '../../base/assert.ts';
 import { runBackup } from '../backup/backup-forms.ts';
 import { restore } from '../backup/file-backup.ts';
@@ -89,7 +89,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
         'with --to: begin a new target where one has vanished',
     )
     .option('--catalog-only', 'for a file: leave the content out')
-    .addOption(new Option('--with-blocks').hideHelp())
+    .option('--with-blocks', 'for a file: include the content, which is the default')
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',
     )
