@@ -88,6 +88,24 @@ const waitingAgents = [
   'daemons/held-removals',
   'daemons/troubles',
 ].map((name) => join('test', `${name}.test.ts`));
+/** These unit tests compute for seconds. They run with the simulator, so `npm test` stays quick. */
+const computing = [
+  'backup/make-snapshot',
+  'content/formats/malformed-sizes',
+  'content/formats/objects/list-objects',
+  'content/formats/unixfs-import',
+  'fleet/federation/shared-pinset',
+  'health/rules/failure-detector',
+  'replication/leader/last-states',
+  'replication/leader/reconciler',
+  'replication/plan/placement',
+  'search/jobs/layers',
+  'search/jobs/packs',
+  'search/local/queries',
+  'wire/hot-schema',
+].map((name) => join('test/unit', `${name}.test.ts`));
+const isSimulation = (file: string): boolean =>
+  /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/.test(file) || computing.includes(file);
 const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 
 /**
@@ -126,11 +144,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
   ['integration', isIntegration, { ...slowModules, ...native }],
-  [
-    'sim',
-    /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/,
-    { ...slowModules, ...native },
-  ],
+  ['sim', isSimulation, { ...slowModules, ...native }],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
