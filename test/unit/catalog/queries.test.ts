@@ -223,6 +223,7 @@ test('no page reads a whole table', () => {
     'names.successions': [{ states: [{ name: 'site', cid: cidOf(1), index: 1 }] }],
     'names.stranded': [{}, { name: 'site' }],
     'names.heldBack': [{ wallMs: 1 }],
+    'names.due': [{ wallMs: 1 }],
     'names.indexing': [{ cids: [cidOf(1)] }],
     'idempotency.has': [{ key: 'k' }],
     'backups.held': [{ cids: [cidOf(1)] }],

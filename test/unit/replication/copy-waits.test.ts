@@ -55,14 +55,16 @@ test('a wait ends when its client has gone', async () => {
 function slowLeader(pinAt: (asked: number) => object | null) {
   let asked = 0;
   const realNow = performance.now.bind(performance);
-  // The pause until the next question passes too.
-  let calls = 0;
-  const now = vi
-    .spyOn(performance, 'now')
-    .mockImplementation(() => realNow() + asked * 20_000 + calls++ * 1000);
+  let skippedMs = 0;
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => realNow() + skippedMs);
   onTestFinished(() => now.mockRestore());
   const wait = waitsOf(async () => {
     const pin = pinAt(++asked);
+    skippedMs += 20_000;
+    // Once the answer is judged, the pause until the next question passes too.
+    setImmediate(() => {
+      skippedMs += 1000;
+    });
     return { leads: true, pins: pin === null ? [] : [{ cid: 'a', ...pin }] } as never;
   });
   const within = (more: object = {}) => wait({ cid: 'a', min: 2, stallMs: 60_000, ...more });

@@ -45,7 +45,9 @@ describe('index entries', () => {
     });
     expect(got.headers.etag).toBe('"3"');
     expect(got.headers['bellwether-applied-index']).toBe('3');
-    expect(got.headers['bellwether-stale-ms']).toBe('13');
+    expect(got.headers['bellwether-stale-ms']).toBe('0');
+    const local = await call('GET', `${at}?consistency=local`);
+    expect([local.json().staleMs, local.headers['bellwether-stale-ms']]).toEqual([12.5, '13']);
     await call('PUT', '/v1/index/content_metadata/b', { text: 'three' });
     const page = (await call('GET', '/v1/index/content_metadata?prefix=b')).json();
     expect(page.entries.map(({ key }: { key: string }) => key)).toEqual(['b']);
