@@ -29,6 +29,12 @@ const native: Options = { experimental: { viteModuleRunner: false, nodeLoader: f
 const resets = [seeding, 'test/reset-terminal.ts'];
 const shared: Options = { ...modules, ...native, isolate: false, setupFiles: resets };
 const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60_000 };
+/** For a stage that gets only the time which others leave. */
+const atLowPriority: Options = {
+  testTimeout: 900_000,
+  hookTimeout: 300_000,
+  expect: { poll: { timeout: 300_000 } },
+};
 
 /** Tests that start agents. Their waits have deadlines that report the state of each node. */
 const agents: Options = { testTimeout: 300_000, hookTimeout: 120_000, maxWorkers: 1 };
@@ -144,7 +150,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
   ['integration', isIntegration, { ...slowModules, ...native }],
-  ['sim', isSimulation, { ...slowModules, ...native }],
+  ['sim', isSimulation, { ...slowModules, ...native, ...atLowPriority }],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],

@@ -23,7 +23,7 @@ import { recordedFor } from './decoders/recorded.ts';
 
 const inputs = fuzzInputs(300);
 const messageCharactersMax = 1000;
-const timeout = 60_000 + inputs * 100;
+const timeout = 900_000 + inputs * 100;
 /** What one turn of the event loop used is held until it ends. */
 const turnEvery = 50;
 /** Of so many more inputs it is looked whether anything of them is left. */

@@ -8,7 +8,7 @@ const fixed = Array.from({ length: 20 }, (_, i) => 1 + i);
 const largeFrom = 1_000_000 + testSeed;
 
 describe('seeds', () => {
-  test.each(fixed)('fixed seed %i finds nothing', { timeout: 60_000 }, (seed) => {
+  test.each(fixed)('fixed seed %i finds nothing', (seed) => {
     const report = runSeed(seed);
     expect(report.failure, complaintOf(report.failure, seed)).toBeNull();
     expect(report.proposals).toBeGreaterThanOrEqual(200);

@@ -435,9 +435,11 @@ test('pins: an answer from an old catalog, or one of unknown age, has a warning'
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid]);
   const { freshness } = agent;
+  agent.confirm = async () => false;
   const told = async (staleMs: number | null) => {
     agent.freshness = () => ({ ...freshness(), staleMs });
-    const [listed, one] = [await run(['pin', 'ls', '--json']), await run(['pin', 'status', cid])];
+    const listed = await run(['pin', 'ls', '--json', '--stale']);
+    const one = await run(['pin', 'status', cid]);
     expect([listed.code, one.code, JSON.parse(listed.out).length]).toEqual([0, 0, 1]);
     expect(one.err).toBe(listed.err);
     return listed.err;
