@@ -163,9 +163,14 @@ export function pinsShort(situation: Situation): Incident[] {
   const { replication, outlook } = situation;
   if (replication === null || outlook === null) return [];
   const isAlone = situation.members.length === 1;
-  const tooFewNodes = isAlone ? 0 : outlook.tooFewNodes;
+  const absent = outlook.bound > 0 ? absentAdvice(outlook) : null;
+  // A lone node is enough, but not for a rule that names other nodes, as after a restore.
+  const elsewhere = absent === null ? 0 : outlook.bound;
+  const tooFewNodes = isAlone ? elsewhere : outlook.tooFewNodes;
   const { withoutCopy = 0 } = replication;
-  const total = isAlone ? shortWhenAlone(replication) : replication.underReplicated;
+  const total = isAlone
+    ? Math.max(shortWhenAlone(replication), elsewhere)
+    : replication.underReplicated;
   const count = total - lackingOf(outlook);
   const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
   const { enabled = false, threshold } = situation.shortRule ?? {};
@@ -178,7 +183,6 @@ export function pinsShort(situation: Situation): Incident[] {
   if (isRestart && (forMs ?? 0) < restartShortMs) return [];
   const isCopying = replication.fetching > 0 && tooFewNodes === 0 && withoutCopy === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
-  const absent = outlook.bound > 0 ? absentAdvice(outlook) : null;
   const advice =
     absent !== null && outlook.bound >= tooFewNodes
       ? ''

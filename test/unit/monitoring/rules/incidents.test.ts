@@ -467,4 +467,9 @@ test('a cluster of one lacks copies only of pins that have none', () => {
   });
   expect(textsOf({}, alone(0))).toEqual([]);
   expect(textsOf({}, alone(1))).toEqual([expect.stringContaining('1 pin has fewer copies')]);
+  const restored = {
+    ...alone(0),
+    outlook: outlook({ tooFewNodes: 5, bound: 1, absentNodes: ['m9'] }),
+  };
+  expect(textsOf({}, restored)).toEqual([expect.stringMatching(/^1 pin has .*Rules name m9/)]);
 });
