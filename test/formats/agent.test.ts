@@ -7,7 +7,9 @@ import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { CID } from 'multiformats/cid';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { isHold } from '../../src/daemons/kubo/agent-pins.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
 import { supports } from '../../src/wire/features.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
@@ -64,6 +66,9 @@ function unpackData(folder: string): string {
   unpack(join(folder, 'data.tar.gz'), data);
   return data;
 }
+
+/** A hold protects blocks that belong to no copy, and the agent replaces it whenever it likes. */
+const isLasting = (pin: string): boolean => !isHold(CID.parse(pin.split(' ')[0] ?? ''));
 
 /** Releases did not know the size of a pin that was made by CID. The leader fills it in. */
 const withoutUnknownSizes = (answer: unknown): unknown =>
@@ -227,7 +232,9 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       const { data } = cluster.node(name);
       unpack(join(folder, 'data.tar.gz'), data);
       await expectAnswers(cluster, exchanges);
-      expect(await userOf(cluster).kuboPins(name)).toEqual(expect.arrayContaining([...kuboPins]));
+      expect(await userOf(cluster).kuboPins(name)).toEqual(
+        expect.arrayContaining(kuboPins.filter(isLasting)),
+      );
       const collect = async () =>
         (await runCommand(cluster.program, ['gc', '--data', data], { env })).exit;
       await expect.poll(collect, { timeout: 60_000 }).toBe(0);
