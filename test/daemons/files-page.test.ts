@@ -99,6 +99,7 @@ beforeAll(async () => {
   s3Url = `http://127.0.0.1:${s3Port}`;
   cluster = await createCluster({
     names: [here, 'worker-1'],
+    isLean: false,
     configOf: (node) =>
       node === here
         ? { gateway: { port, host: '127.0.0.1' }, s3: { port: s3Port } }

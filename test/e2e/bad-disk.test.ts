@@ -21,6 +21,7 @@ beforeAll(async () => {
   disk = createBadDisk();
   cluster = await createCluster({
     names,
+    logLevel: 'debug',
     timing: { repairGraceMs: graceMs },
     configOf: () => ({ replication: { rebalance: false } }),
     ...disk.options,
