@@ -1,9 +1,11 @@
 /** Edits of one name through all nodes, while the leader and then a holder are killed. */
 import { afterAll, expect, test } from 'vitest';
 import { createPrng } from '../../src/base/prng.ts';
+import { undoPointsMax } from '../../src/catalog/name-undo.ts';
 import type { ContentListing, NameHistory } from '../../src/client/index.ts';
 import type { AskedChange } from '../../src/wire/edit-message.ts';
 import { createCluster, getJson, until } from './cluster.ts';
+import { runCommand } from './command.ts';
 import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
 const clients = 64;
@@ -114,11 +116,16 @@ test('every acknowledged edit is in the final tree, and the passed states go', a
   const whole = cluster.nodes.filter(({ data }) => blocksOf(cid, [storedBlocks(data)]) !== null);
   expect(whole.length).toBeGreaterThanOrEqual(2);
 
-  // The run and at most five steps stay, once search has caught up.
+  // The run, at most five steps and the undo points stay, once search has caught up.
   const isIndexed = async () =>
     (await getJson<{ pending: number }>(`${url}/v1/indexing`))?.pending === 0 || null;
   await until('the states are indexed', isIndexed, deadline);
   const pinsLeft = async () =>
     (await getJson<{ pins: unknown[] }>(`${url}/v1/pins?name=home`))?.pins.length;
+  // The test may touch two hours, and the oldest undo point of each stays too.
+  await expect.poll(pinsLeft, { timeout: 120_000 }).toBeLessThanOrEqual(6 + undoPointsMax + 2);
+  // A name with a `keep` of its own has no undo points.
+  const words = ['name', 'set', 'home', '--keep', '9', '--data', cluster.node('master-1').data];
+  expect(await runCommand(cluster.program, words)).toMatchObject({ exit: 0 });
   await expect.poll(pinsLeft, { timeout: 120_000 }).toBeLessThanOrEqual(6);
 }, 600_000);
