@@ -73,7 +73,7 @@ const storedAtOnce: Door = async (at, bytes) =>
 
 const mcp: Door = async (at, bytes) => {
   const status = await withClient(at, (client) => client.getStatus());
-  const url = urlOf(at, '/mcp', status.mcp?.port);
+  const url = urlOf(at, '/mcp', status.mcp?.port ?? undefined);
   const client = new McpClient({ name: 'test', version: '0' });
   await client.connect(
     new StreamableHTTPClientTransport(url, { requestInit: { headers: headersOf(at) } }),

@@ -131,7 +131,7 @@ export function badDaySuite(cluster: Cluster, restoredNode: string): void {
       err: expect.stringContaining('mount its disk'),
     });
     expect(readdirSync(mount)).toEqual(['empty']);
-    expect((await cluster.status(node))?.backup?.snapshot).toBe(snapshot);
+    expect(await cluster.status(node)).toMatchObject({ backup: { snapshot } });
     expect(await json(node, ...to, '--yes')).toMatchObject({ complete: true });
   });
 

@@ -7,7 +7,10 @@ import { cluster, clusterApiPorts, gatewayPorts, kuboPorts, names } from './clus
 const rounds = sampleOf([...Array(100).keys()], (round) => round < 4);
 const ports = { kubo: kuboPorts, cluster: clusterApiPorts, gateway: gatewayPorts };
 
-async function ask(node: string, request: string, how: Sending & { port?: string } = {}) {
+type Port = keyof typeof ports | undefined;
+type Written = { word: string; cid?: string | undefined };
+
+async function ask(node: string, request: string, how: Sending & { port?: Port } = {}) {
   const port = how.port && ports[how.port][names.indexOf(node)];
   const url = port ? `http://127.0.0.1:${port}` : cluster.node(node).url;
   return send({ url, token: cluster.token(node) }, request, how);
@@ -45,7 +48,7 @@ test('a public name is made for the reads', async () => {
   expect(published.status, published.text).toBe(200);
 });
 
-test.for([
+test.for<[kind: keyof typeof writes, request: string, shown: keyof Written, port?: Port]>([
   ['file', 'GET /v1/content/@fresh/word.txt', 'word'],
   ['file', 'GET /v1/files/@fresh', 'cid'],
   ['file', 'GET /v1/names/fresh', 'cid'],
@@ -61,10 +64,10 @@ test.for([
   ['pin', 'POST /api/v0/pin/ls?names=true&arg=CID', 'word', 'kubo'],
 ])('a new %s shows at once in %s', async ([kind, request, shown, port]) => {
   const leader = await cluster.leader();
-  const [follower] = names.filter((name) => name !== leader);
+  const [follower = ''] = names.filter((name) => name !== leader);
   for (const _ of rounds) {
-    const written = await writes[kind](leader, crypto.randomUUID());
-    const asked = request.replace('WORD', written.word).replace('CID', written.cid);
+    const written: Written = await writes[kind](leader, crypto.randomUUID());
+    const asked = request.replace('WORD', written.word).replace('CID', written.cid ?? '');
     expect((await ask(follower, asked, { port })).text).toContain(written[shown]);
   }
 });

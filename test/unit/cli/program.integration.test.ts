@@ -435,7 +435,7 @@ test('pins: an answer from an old catalog, or one of unknown age, has a warning'
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid]);
   const { freshness } = agent;
-  agent.confirm = async () => false;
+  Object.assign(agent, { confirm: async () => false });
   const told = async (staleMs: number | null) => {
     agent.freshness = () => ({ ...freshness(), staleMs });
     const listed = await run(['pin', 'ls', '--json', '--stale']);

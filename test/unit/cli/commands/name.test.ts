@@ -40,7 +40,8 @@ test('without a leader a read of a name fails, and with --stale it warns of an o
     staleMs: () => 60_000,
     status: () => ({ leader: null }),
   };
-  agent.confirm = createConfirm({ replica: () => cutOff, setting: 'linearizable' });
+  const confirm = createConfirm({ replica: () => cutOff as never, setting: 'linearizable' });
+  Object.assign(agent, { confirm });
   for (const words of [
     ['ls', '@app'],
     ['get', '@app/docs/a.txt', '-o', join(home, 'a.txt')],

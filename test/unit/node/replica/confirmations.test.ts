@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { createConfirm } from '../../../../src/node/replica/confirmations.ts';
+import { type Consistency, createConfirm } from '../../../../src/node/replica/confirmations.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** A follower whose questions to the leader the test answers. */
-function createFollower(setting = 'linearizable') {
-  const questions = [];
-  const state = { leader: 'master-1', currentMs: performance.now() };
+function createFollower(setting: Consistency = 'linearizable') {
+  const questions: (PromiseWithResolvers<unknown> & { timeoutMs: number })[] = [];
+  const state = { leader: 'master-1' as string | null, currentMs: performance.now() };
   const replica = {
-    read: (timeoutMs) => {
+    read: (timeoutMs: number) => {
       const question = Promise.withResolvers();
       questions.push({ ...question, timeoutMs });
       return question.promise;
@@ -18,19 +18,19 @@ function createFollower(setting = 'linearizable') {
     staleMs: () => performance.now() - state.currentMs,
     status: () => state,
   };
-  return { confirm: createConfirm({ replica: () => replica, setting }), questions, state };
+  return { confirm: createConfirm({ replica: () => replica as never, setting }), questions, state };
 }
 
 test('readers share a question, but never one that was asked before they came', async () => {
   const { confirm, questions } = createFollower();
-  const done = [];
+  const done: string[] = [];
   for (const reader of ['first', 'second', 'third'])
     void confirm('required').then(() => done.push(reader));
   expect(questions).toHaveLength(1);
-  questions[0].resolve(1);
+  questions[0]?.resolve(1);
   await vi.advanceTimersByTimeAsync(0);
   expect(done).toEqual(['first']);
-  questions[1].resolve(2);
+  questions[1]?.resolve(2);
   await vi.advanceTimersByTimeAsync(0);
   expect(done).toEqual(['first', 'second', 'third']);
   expect(questions).toHaveLength(2);
@@ -40,10 +40,10 @@ test('the failure of an earlier question does not fail the readers behind it', a
   const { confirm, questions } = createFollower();
   const first = confirm('required');
   const second = confirm('required');
-  questions[0].reject(new AgentError('no-quorum', 'the leader did not answer in time'));
+  questions[0]?.reject(new AgentError('no-quorum', 'the leader did not answer in time'));
   await expect(first).rejects.toMatchObject({ code: 'no-quorum' });
   await vi.advanceTimersByTimeAsync(0);
-  questions[1].resolve(1);
+  questions[1]?.resolve(1);
   expect(await second).toBe(true);
 });
 
@@ -66,11 +66,11 @@ test('a reader that takes an old answer waits once, and again when the copy was 
   await vi.advanceTimersByTimeAsync(100);
   expect(await confirm('if-possible')).toBe(false);
 
-  questions[0].resolve(1);
+  questions[0]?.resolve(1);
   state.currentMs = performance.now();
   await vi.advanceTimersByTimeAsync(10);
   const again = confirm('if-possible');
-  questions[1].resolve(1);
+  questions[1]?.resolve(1);
   expect(await again).toBe(true);
 });
 
@@ -83,7 +83,7 @@ test('the setting `local` fails no read, unless it asks for `linearizable`', asy
   expect(await required).toBe(false);
 
   const asked = confirm('if-possible', { consistency: 'linearizable', timeoutMs: 30_000 });
-  expect(questions[1].timeoutMs).toBe(30_000);
-  questions[1].reject(new AgentError('no-quorum', 'no leader is known'));
+  expect(questions[1]?.timeoutMs).toBe(30_000);
+  questions[1]?.reject(new AgentError('no-quorum', 'no leader is known'));
   await expect(asked).rejects.toMatchObject({ code: 'no-quorum' });
 });
