@@ -57,7 +57,8 @@ export async function checkRoom(
   const bytes = await contentBytesOf(client);
   if (bytes > 0 && bytes > freeBytes - reserveBytes) throw refusal(`about ${sizeOf(bytes)}`);
   return async function* watched(backup) {
-    let [written, checked] = [0, 0];
+    let written = 0;
+    let checked = 0;
     for await (const chunk of backup) {
       written += chunk.length;
       if (written - checked >= stepBytes) {

@@ -28,7 +28,8 @@ export function listedInProc(pid: number): ListedProcess | null {
   const [state, parent, group, session] = fields;
   // A process whose first thread has ended looks like a zombie, while its other threads run on.
   if ((state === 'Z' || state === 'X') && Number(fields[17]) <= 1) return null;
-  const [blocked, caught] = [Number(fields[29]), Number(fields[31])];
+  const blocked = Number(fields[29]);
+  const caught = Number(fields[31]);
   return {
     pid,
     parent: Number(parent),
