@@ -24,6 +24,7 @@ import { copiesOf, type PinPut } from '../catalog/pin-request.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import type { AddedItem } from '../content/api.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
+import { commitInOrder } from '../node/replica/commit-queue.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
 import { type CatalogWriter, latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { fleetOf, holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
@@ -77,6 +78,8 @@ export interface NameChange {
   readonly expectedVersion?: LogIndex | null;
   /** The attempts before edits must wait for this change. @default 1 */
   readonly freeAttempts?: number;
+  /** Set for a move to this CID or reference. All such moves write the holds of one pin. */
+  readonly movesTo?: string | undefined;
 }
 
 export type WantedCopies = Pick<PinFields, 'min' | 'max' | 'on' | 'everywhere'>;
@@ -135,21 +138,18 @@ export async function changeName<T>(
   plan: (old: NameRecord | null) => Promise<Plan<T>>,
   others: readonly string[] = [],
 ): Promise<T> {
-  const { name, freeAttempts } = change;
-  const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
-  const result = await withTurns(
-    deps,
-    { names: [name, ...others], freeAttempts },
-    (beforeAttempt) =>
-      commit(
-        propose,
-        async () => {
-          await beforeAttempt();
-          return plan(await readName(deps, change));
-        },
-        `name ${name}`,
-      ),
-  );
+  const { name, timeoutMs, freeAttempts, movesTo } = change;
+  const propose = proposerOf(deps, { ...plainWrite, timeoutMs });
+  const contest = { names: [name, ...others], freeAttempts };
+  const result = await withTurns(deps, contest, (beforeAttempt) => {
+    const attempt = async (): Promise<Plan<T>> => {
+      await beforeAttempt();
+      return plan(await readName(deps, change));
+    };
+    if (movesTo === undefined) return commit(propose, attempt, `name ${name}`);
+    const queued = { node: deps, subject: `the names of ${movesTo}`, timeoutMs };
+    return commitInOrder(queued, propose, attempt);
+  });
   return afterLocalApply(deps, change, result);
 }
 
@@ -339,7 +339,7 @@ async function stageMove(deps: NameDeps, move: Move, to: Destination): Promise<S
   if (!isDemanded(move) && (await isReturn(deps, name, known, target.cid))) return null;
   const answer = await answerWithoutWait(deps, target.cid, move);
   if (answer !== null) return { copied: answer };
-  const awaited = await changeName(deps, move, async (old) => {
+  const awaited = await changeName(deps, { ...move, movesTo: to.cid }, async (old) => {
     checkVersion(name, old, expectedVersion);
     const put = await versionPutOf(deps, move, old, target);
     // A move that would be refused gets no copies.
@@ -356,7 +356,8 @@ export async function moveName(deps: NameDeps, move: Move, to: Destination): Pro
   const { name, keyed = null, expectedVersion = null } = move;
   const rescue = 'cid' in to || to.version !== undefined ? null : await rescueOf(deps, move);
   const staged = await stageMove(deps, move, to);
-  const moved = await changeName(deps, move, async (old): Promise<Plan<Moved>> => {
+  const change = { ...move, movesTo: 'cid' in to ? to.cid : undefined };
+  const moved = await changeName(deps, change, async (old): Promise<Plan<Moved>> => {
     const repeated = old && keyed && rules.versionMadeBy(old, keyed);
     if (old && repeated)
       return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
