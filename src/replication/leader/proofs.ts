@@ -10,7 +10,7 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, isCredibleClaim } from '../plan/copy-state.ts';
-import { isStoring } from '../plan/observed.ts';
+import { isStoring, type NodeEvidence } from '../plan/observed.ts';
 import type { Copy, PinCopies } from '../plan/pin-copies.ts';
 import { type LeaderContext, rehashMsMax } from './api.ts';
 import { waitingPeersOf } from './surplus.ts';
@@ -20,6 +20,7 @@ import { waitingPeersOf } from './surplus.ts';
  * outlasts a repeated re-hash of the others, however large the pin is.
  */
 const proofLastsMs: Ms = 60_000;
+const momentMs: Ms = 2000;
 /** A re-hash may take a day. */
 const ordersMax = 144;
 /** After a failure the pin keeps its slot this long, which bounds the rate of retries. */
@@ -36,6 +37,12 @@ const inconclusive: ReadonlySet<ErrorCode> = new Set([
 
 export const proofEndOf = (begunMs: Ms, endedMs: Ms): Ms =>
   endedMs + proofLastsMs + (endedMs - begunMs);
+
+/** Whether the node's store worked a moment ago. An older proof shows only that it had a copy. */
+export function isJustProved({ checks }: NodeEvidence, cid: CidText, nowMs: Ms): boolean {
+  const check = checks.get(cid);
+  return check?.type === 'passed' && nowMs < check.untilMs - proofLastsMs + momentMs;
+}
 
 /** Waits for the re-hash while its node is credible. Returns null if the node was not asked. */
 export function* orderRehash(

@@ -25,7 +25,7 @@ import { type Cluster, pinCopiesOf } from '../plan/pin-copies.ts';
 import { storedBytesOf } from '../plan/stored-size.ts';
 import { type LeaderContext, type StopImpact, stopRehashBytesMax } from './api.ts';
 import { unreportedPins } from './gaps.ts';
-import type { Proofs } from './proofs.ts';
+import { isJustProved, type Proofs } from './proofs.ts';
 import { locateSuccessors, mayHideStates, type SoleStates } from './sole-states.ts';
 import { createStopNames, type StopNames, type StopNamesDeps } from './stop-names.ts';
 
@@ -68,6 +68,10 @@ interface JudgedPin {
   /** The pin's copies on the nodes that would stay. */
   readonly others: readonly { readonly peer: PeerId; readonly state: CopyState }[];
   readonly followsProof: (peer: PeerId) => boolean;
+}
+
+interface SizedPin extends JudgedPin {
+  readonly bytes: number;
 }
 
 /**
@@ -143,32 +147,71 @@ function isInFlight({ pin, min, others }: JudgedPin): boolean {
   return others.filter(({ state }) => isVerified(state) || isComing(state)).length >= min;
 }
 
-/** Asks for the re-hashes that fit into the budget. Returns how many pins wait for theirs. */
-function proveOthers(context: LeaderContext, pins: readonly JudgedPin[], proofs: Proofs): number {
+/** The pins whose re-hashes fit into the budget, those with the fewest other copies first. */
+function withinBudget(context: LeaderContext, pins: readonly JudgedPin[]): SizedPin[] {
   const cluster = context.cluster();
-  const byRisk = pins.toSorted((a, b) => verifiedOf(a).length - verifiedOf(b).length);
-  let pinsLeft = context.limits.stopProofs;
+  const chosen: SizedPin[] = [];
   let bytesLeft = stopRehashBytesMax;
-  let unproved = 0;
-  for (const judged of byRisk) {
-    if (pinsLeft === 0) break;
-    const { pin, followsProof } = judged;
-    const bytes = storedBytesOf(pinCopiesOf(pin, cluster));
+  for (const judged of pins.toSorted((a, b) => verifiedOf(a).length - verifiedOf(b).length)) {
+    if (chosen.length === context.limits.stopProofs) break;
+    const bytes = storedBytesOf(pinCopiesOf(judged.pin, cluster));
     if (bytes > bytesLeft) continue;
-    pinsLeft -= 1;
     bytesLeft -= bytes;
+    chosen.push({ ...judged, bytes });
+  }
+  return chosen;
+}
+
+/**
+ * The nodes whose proofs are all older than a moment, each with its smallest proved pin.
+ * Their stores may have frozen since, which no report shows yet.
+ */
+function unheardStores(
+  { nodes, nowMs }: Cluster,
+  pins: readonly SizedPin[],
+): Map<PeerId, PinRecord> {
+  const unheard = new Map<PeerId, PinRecord>();
+  for (const [peer, node] of nodes) {
+    const proved = pins.filter(
+      ({ pin, others }) =>
+        pin.allocation.peers.includes(peer) &&
+        others.some((copy) => copy.peer === peer && copy.state.type === 'proved'),
+    );
+    if (proved.some(({ pin }) => isJustProved(node, pin.cid, nowMs))) continue;
+    const [smallest] = proved.toSorted((a, b) => a.bytes - b.bytes);
+    if (smallest !== undefined) unheard.set(peer, smallest.pin);
+  }
+  return unheard;
+}
+
+/** Asks for the re-hashes that the answer needs. Returns how many pins wait for theirs. */
+function proveOthers(
+  context: LeaderContext,
+  own: NodeView,
+  all: readonly JudgedPin[],
+  proofs: Proofs,
+): number {
+  const pins = withinBudget(context, all);
+  // A drain is about copies that last, and not about reads in the next seconds.
+  const unheard = unheardStores(context.cluster(), own.draining ? [] : pins);
+  const wanted = new Map<PinRecord, Set<PeerId>>();
+  let unproved = 0;
+  for (const judged of pins) {
+    const { pin, followsProof } = judged;
     const verified = verifiedOf(judged);
     const open = verified.filter(
-      ({ peer, state }) => state.type !== 'proved' && !followsProof(peer),
+      ({ peer, state }) => (state.type !== 'proved' || unheard.has(peer)) && !followsProof(peer),
     );
-    const peers = open
-      .map(({ peer }) => peer)
-      .filter((peer) => pin.allocation.peers.includes(peer));
+    const allocated = open.filter(({ peer }) => pin.allocation.peers.includes(peer));
     const proved = verified.length - open.length;
-    if (peers.length === 0 || proved >= judged.min) continue;
+    if (allocated.length === 0 || proved >= judged.min) continue;
     unproved += 1;
-    proofs.ask(pin, peers);
+    for (const { peer, state } of allocated) {
+      const asked = state.type === 'proved' ? (unheard.get(peer) ?? pin) : pin;
+      wanted.set(asked, (wanted.get(asked) ?? new Set<PeerId>()).add(peer));
+    }
   }
+  for (const [pin, peers] of wanted) proofs.ask(pin, [...peers]);
   return unproved;
 }
 
@@ -233,7 +276,7 @@ function judge(
   const isPlacedWell = atRiskWithout(own.peer, placed).length === 0;
   const isHopeless =
     !isPlacedWell || !short.every(isInFlight) || !busy.every((one) => one.isInFlight);
-  const unprovedPins = isHopeless ? 0 : proveOthers(context, judged, proofs);
+  const unprovedPins = isHopeless ? 0 : proveOthers(context, own, judged, proofs);
   const unproved = unprovedPins + busy.filter((one) => one.isUnproved).length;
   const held = [
     ...busy.map((one) => one.held),

@@ -155,7 +155,7 @@ const deletionBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/leader/stop-impact.ts',
-        find: 'isHopeless ? 0 : proveOthers(context, judged, proofs)',
+        find: 'isHopeless ? 0 : proveOthers(context, own, judged, proofs)',
         replace: '0',
       },
     ],

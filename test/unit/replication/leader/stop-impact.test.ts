@@ -134,6 +134,18 @@ test('a node is not safe to stop while the other copies are being re-hashed', ()
   expect(risked(leader, 'a')).toBe('unproved');
 });
 
+test('earlier proofs count only once their node has shown that its store still works', () => {
+  const leader = startLeader(spare(3));
+  leader.settle();
+  expect(risked(leader, 'a')).toBe(0);
+  const { rehashed } = leader.node('b');
+  const before = rehashed.length;
+  expect(risked(leader, 'a')).toBe(0);
+  expect(rehashed).toHaveLength(before + 1);
+  leader.hold('order');
+  expect(risked(leader, 'a')).toBe('unproved');
+});
+
 test('the answer waits for a pin in flight, and leaves out the pins that come later', () => {
   const leader = startLeader([]);
   const { catalog, node, settle } = leader;
