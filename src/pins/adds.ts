@@ -17,6 +17,7 @@ import { dateAgain, keepNames } from './added-names.ts';
 import { type PinDeps, plainWrite } from './api.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
 import { awaitStored, type Copied, type Waiting } from './holder-wait.ts';
+import { awaitRehashed } from './known-content.ts';
 import { catchUpWithLeader } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
@@ -116,6 +117,7 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
 
   /** An existing pin keeps its rule, unless the request has one. */
   let rules: RulePolicy['on'][] = [];
+  let wasPinned: boolean[] = [];
 
   const plan: PlanAdd<Omit<Added, 'task' | 'item' | 'verified'>> = async (roots, attempt) => {
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
@@ -128,6 +130,7 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
       ? planAsNew(deps, changes)
       : planChanges(deps, changes, plainWrite));
     rules = planned.map(({ holds }) => placement.on ?? holds.pin?.on);
+    wasPinned = planned.map(({ holds }) => holds.pin !== null);
     const isRefused = planned.some(({ command }) => command instanceof AgentError);
     const asked = { key: idempotencyKey, attempt };
     const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
@@ -157,9 +160,10 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
     ? deps.addCar(content.car, how, plan)
     : deps.add(content.entries, how, plan));
   const copied = await Promise.all(
-    result.roots.map(({ cid, min }, at) =>
-      awaitStored(deps, { cid, min, on: rules[at], isSmall: item.blocks === 1 }, upload),
-    ),
+    result.roots.map(({ cid, min }, at) => {
+      const pin = { cid, min, on: rules[at], isSmall: item.blocks === 1 };
+      return (wasPinned[at] ? awaitRehashed : awaitStored)(deps, pin, upload);
+    }),
   );
   const counts = copied.flatMap(({ verified }) => verified ?? []);
   return { task, item, ...result, verified: counts.length === 0 ? null : Math.min(...counts) };

@@ -301,9 +301,11 @@ function isSetting({ holds: { pin }, command }: Planned, { index }: Changed): bo
   // A repeat of the request that made the pin has that request's entry.
   if (pinKindOf(pin) === 'upload' || pin.createdIndex === index) return false;
   const after = withKept(command, pin);
-  const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
+  // A repeat of a request with a relative expiry has a later one.
+  const isExpiryKept = (after.expiresAtMs === null) === (pin.expiresAtMs === null);
+  const fields = ['name', 'min', 'max', 'labels'] as const;
   const isSame = fields.every((field) => isDeepStrictEqual(after[field], pin[field]));
-  return !isSame || !isSameRule(pin.on, after.on);
+  return !isSame || !isExpiryKept || !isSameRule(pin.on, after.on);
 }
 
 async function copiesOfChange(

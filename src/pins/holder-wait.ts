@@ -10,7 +10,7 @@ import { isStoring } from '../replication/plan/observed.ts';
 import { matches, type Rule } from '../wire/pin-rule.ts';
 import type { PinDeps } from './api.ts';
 
-const stallMs: Ms = 60_000;
+export const stallMs: Ms = 60_000;
 /** How long the members get to say whether one of them has a root block. */
 const lookupMs: Ms = 2000;
 
@@ -46,7 +46,7 @@ const queued: Copied = { verified: 0, queued: true };
 export const isDemanded = ({ wait, waitMs }: Waiting): boolean => wait ?? waitMs !== undefined;
 
 /** `min`, or all nodes that the rule allows if those are fewer. A node that is down counts. */
-async function neededCopiesOf(deps: Deps, { min, on }: Awaited): Promise<number> {
+export async function neededCopiesOf(deps: Deps, { min, on }: Awaited): Promise<number> {
   const members = await deps.stores().taggedMembers();
   return copiesNeeded(min, members.filter((one) => isStoring(one.role) && matches(on, one)).length);
 }

@@ -81,6 +81,17 @@ test('a node is safe to stop only when another one has every block', async () =>
   await remove(cid);
 });
 
+test('content that is added again is answered once its damaged copies are whole', async () => {
+  const bytes = randomBytes(15 * mebibyte);
+  const query = 'min=3&max=3&profile=kubo-cidv1';
+  const cid = await add('master-1', bytes, query);
+  const leaf = present(blocksOf(cid, names.map(storeOf))?.[40], 'a leaf');
+  storeOf('master-2').overwrite(leaf, 'corrupt');
+  await add('master-1', bytes, query);
+  expect(names.filter((name) => isWhole(name, cid))).toEqual(names);
+  await remove(cid);
+});
+
 test('damage that a read finds has all copies of that node re-hashed', async () => {
   const cids: string[] = [];
   for (let i = 0; i < 15; i++) cids.push(await add('master-1', randomBytes(999), 'min=3&max=3'));

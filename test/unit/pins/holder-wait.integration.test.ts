@@ -1,6 +1,7 @@
 /** Which writes wait for their copies, and what they leave behind if those do not come. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
 import { CopiesTimeout, type WantedCopies } from '../../../src/replication/copy-waits.ts';
 import { useStoredName } from '../cli/commands/stored-name.ts';
 
@@ -15,7 +16,19 @@ async function setUp() {
     agent.members.push({ name: `w${at}`, peerId: `p${at}`, role: 'worker', zone: '', tags: {} });
   const waits: WantedCopies[] = [];
   let comes = true;
+  const damaged = new Set<string>();
+  const stores = agent.stores();
+  const { pin } = agent;
+  async function upkeep(peer: string) {
+    if (damaged.has(peer)) throw new AgentError('damaged', 'a block is missing');
+    return { blocks: 1 };
+  }
   Object.assign(agent, {
+    stores: () => ({ ...stores, upkeep }),
+    pin: async (cid: string) => ({
+      ...(await pin(cid)),
+      copies: agent.members.map(({ peerId }) => ({ peerId, verified: true, status: null })),
+    }),
     waitForCopies: async (wanted: WantedCopies) => {
       waits.push(wanted);
       if (comes) return wanted.min;
@@ -34,7 +47,7 @@ async function setUp() {
   const fail = (): void => {
     comes = false;
   };
-  return { ...stored, app: join(home, 'app'), waits, json, unawaited, current, fail };
+  return { ...stored, app: join(home, 'app'), waits, damaged, json, unawaited, current, fail };
 }
 
 test('an add waits for a minute without progress, and keeps its pin if that passes', async () => {
@@ -49,11 +62,13 @@ test('an add waits for a minute without progress, and keeps its pin if that pass
 });
 
 test('all nodes of a smaller cluster or rule are enough, and the pin keeps its minimum', async () => {
-  const { agent, json, write, waits } = await setUp();
+  const { agent, json, write, waits, damaged } = await setUp();
   expect(await json('add', write('a', 'a'), '--min', '5')).toMatchObject({ min: 5, verified: 3 });
   await json('add', write('b', 'b'), '--min', '3', '--on', 'master-1,w1,w2', '--no-wait');
   agent.members.push({ name: 'w3', peerId: 'p3', role: 'worker', zone: '', tags: {} });
   agent.members.splice(1, 1);
+  // It is outside the rule, and has no copy.
+  damaged.add('p3');
   expect(await json('add', write('b', 'b'))).toMatchObject({ min: 3, verified: 2 });
   agent.members.splice(1);
   expect(await json('add', write('c', 'c'))).toMatchObject({ min: 2, verified: 1 });
@@ -122,6 +137,27 @@ test("a pin with fewer copies than the name's gets those before the name moves",
   });
   await json('name', 'set', 'app', cid);
   expect(waits).toMatchObject([{ cid, min: 2 }]);
+});
+
+test('an add of pinned content fails while too few holders can read their copies', async () => {
+  const { cli, write, unawaited, damaged } = await setUp();
+  await unawaited('again');
+  const words = ['add', write('again.txt', 'again'), '--wait', '1s'];
+  damaged.add('p1').add('p2');
+  expect(await cli(...words)).toMatchObject({
+    code: 9,
+    err: expect.stringContaining('1 of its 2 copies were read whole'),
+  });
+  damaged.delete('p2');
+  expect((await cli(...words)).code).toBe(0);
+});
+
+test('the repeat of a pin that has not got its copies fails too, although its expiry is later', async () => {
+  const { cli, unawaited, fail } = await setUp();
+  const words = ['pin', 'add', await unawaited('here'), '--expire-in', '30d'];
+  await cli(...words);
+  fail();
+  expect((await cli(...words)).code).toBe(9);
 });
 
 test('settings, rollbacks and imports wait for nothing', async () => {
