@@ -3,6 +3,8 @@
  * probably not mounted, and a new target there would only look like a backup.
  */
 import { hash } from 'node:crypto';
+import { realpath } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import {
   idOfTarget,
   isEmptyTarget,
@@ -18,6 +20,14 @@ import { isConfirmed } from '../prompt.ts';
 import type { BackupOptions } from './options.ts';
 import type { Opened } from './target-options.ts';
 
+/** One spelling for all ways to a folder, which need not exist. */
+async function withoutLinks(path: string): Promise<string> {
+  if (!isAbsolute(path) || dirname(path) === path) return path;
+  return realpath(path).catch(async () => join(await withoutLinks(dirname(path)), basename(path)));
+}
+
+const idOfPath = (path: string): string => hash('sha256', path).slice(0, 16);
+
 /** Resolves with the function that opens the target, and begins it if that is allowed. */
 export async function openerOf(
   client: Client,
@@ -27,8 +37,10 @@ export async function openerOf(
 ): Promise<() => Promise<Repository>> {
   const { cluster, election, backupPaths = [] } = await client.getStatus();
   const owner: Owner = { passphrase, clusterId: cluster.id };
-  const pathId = hash('sha256', target.shown).slice(0, 16);
-  const isKnown = backupPaths.includes(pathId);
+  // A link into a disk that is gone leads nowhere, so the path as it was given counts too.
+  const pathIds = [...new Set([target.shown, await withoutLinks(target.shown)])].map(idOfPath);
+  const newIds = pathIds.filter((pathId) => !backupPaths.includes(pathId));
+  const isKnown = newIds.length < pathIds.length;
   const isGone = isKnown && !options.existing && (await isEmptyTarget(target));
   const problem = `${target.shown} had a target of this cluster, and is now empty or not there`;
   if (isGone && !options.yes && !(await isConfirmed(io, `${problem}. This begins a new one`)))
@@ -39,12 +51,13 @@ export async function openerOf(
   const mayBegin = isGone || !(isKnown || options.existing);
   return async () => {
     const repository = await (mayBegin ? openOrInitRepository : reopenRepository)(target, owner);
-    if (isKnown || election.leader === null) return repository;
+    if (election.leader === null) return repository;
     const id = idOfTarget(repository);
     // An agent of release 0.7 refuses the field. After any refusal, the next run tries again.
-    await client.putBackupCondition({ id, body: { pathId } }).catch((thrown: unknown) => {
-      if (!(thrown instanceof ClientError)) throw thrown;
-    });
+    for (const pathId of newIds)
+      await client.putBackupCondition({ id, body: { pathId } }).catch((thrown: unknown) => {
+        if (!(thrown instanceof ClientError)) throw thrown;
+      });
     return repository;
   };
 }

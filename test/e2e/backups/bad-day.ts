@@ -1,5 +1,5 @@
 /** Damage, pruning and lost content, with real agents and the commands that the messages print. */
-import { globSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { globSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Name, Status } from '../../../src/client/index.ts';
@@ -130,6 +130,9 @@ export function badDaySuite(cluster: Cluster, restoredNode: string): void {
       exit: 4,
       err: expect.stringContaining('mount its disk'),
     });
+    const link = join(folderWith({ empty: '' }), 'link');
+    symlinkSync(mount, link);
+    expect((await run(node, 'backup', '--to', join(link, 'cluster'))).exit).toBe(4);
     expect(readdirSync(mount)).toEqual(['empty']);
     expect(await cluster.status(node)).toMatchObject({ backup: { snapshot } });
     expect(await json(node, ...to, '--yes')).toMatchObject({ complete: true });
