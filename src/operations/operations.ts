@@ -7,6 +7,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
+import { plural } from '../base/words.ts';
 import type { Pause } from '../catalog/query-operations.ts';
 import { whyGone } from '../consensus/departures.ts';
 import type { Node } from '../node/node.ts';
@@ -243,7 +244,9 @@ export function createOperations(
     const { part = 'machine', allowDowntime } = options;
     const adding = await deps.adding();
     const own = [
-      ...(adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : []),
+      ...(adding > 0
+        ? [{ code: 'adding', detail: `${plural(adding, 'add is', 'adds are')} under way here` }]
+        : []),
       ...objectionsOfDaemons(deps.facts(), { peer: self, part }),
     ];
     const { votes } = node.certificate();

@@ -140,6 +140,7 @@ export function storesFull({ members, fullStores }: Situation): Incident[] {
   const text = textOf([
     `${listOf(namesOf(full))} ${full.length === 1 ? 'has' : 'have'} no room for more content.`,
     isAll ? 'No node can take an add or a repair.' : 'New copies go to the other nodes.',
+    'The names stored there give up their day of undo.',
     `Free space, raise content.storeBytesMax or add a machine. Run ${run('usage')}.`,
   ]);
   const severity = isAll ? 'critical' : 'warning';

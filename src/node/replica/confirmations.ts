@@ -5,7 +5,9 @@
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { staleAdvice } from '../../base/stale-reads.ts';
+import type { Status } from '../../consensus/api.ts';
 import { within } from '../../system/deadline.ts';
+import { obstacleText } from '../../wording/election-text.ts';
 import type { Replica } from './replica.ts';
 
 /** Long enough for an election between distant sites. */
@@ -30,6 +32,15 @@ export interface ConfirmationDeps {
   /** Throws `unavailable` before the node has joined. */
   readonly replica: () => Pick<Replica, 'read' | 'staleMs' | 'status'>;
   readonly setting: Consistency;
+}
+
+/** A node that can't store the log never catches up, however well the leader answers. */
+const diskObstacles = ['store-not-writable', 'store-failed', 'disk-stalled', 'disk-full'];
+
+function obstacleOf({ leader, cannotLeadReason }: Status): string | null {
+  const ofDisk = diskObstacles.find((code) => code === cannotLeadReason);
+  if (ofDisk !== undefined) return obstacleText(ofDisk);
+  return leader === null ? 'no leader is known' : null;
 }
 
 export function createConfirm({ replica, setting }: ConfirmationDeps): Confirm {
@@ -63,7 +74,7 @@ export function createConfirm({ replica, setting }: ConfirmationDeps): Confirm {
     } catch (cause) {
       const { code, message } = asAgentError(cause);
       if (code !== 'no-quorum' && code !== 'timeout') throw cause;
-      const why = replica().status().leader === null ? 'no leader is known' : message;
+      const why = obstacleOf(replica().status()) ?? message;
       const text = `this node can't confirm that its copy is current (${why})${staleAdvice}`;
       throw new AgentError('no-quorum', text, { cause });
     }

@@ -291,6 +291,7 @@ test('each member that is down is given its own downtime', () => {
 test('full stores are an incident, but not on a leecher or where the store is down', () => {
   const full = reporting({ figures: { bytes_free: 0 } });
   const remedy =
+    'The names stored there give up their day of undo. ' +
     'Free space, raise content.storeBytesMax or add a machine. Run `bellwether usage`.';
   expect(textsOf({ 'worker-2': reporting({ figures: { bytes_free: 900 } }) })).toEqual([
     `worker-2 has no room for more content. New copies go to the other nodes. ${remedy}`,

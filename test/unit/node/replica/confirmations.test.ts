@@ -47,6 +47,14 @@ test('the failure of an earlier question does not fail the readers behind it', a
   expect(await second).toBe(true);
 });
 
+test('a node whose disk refuses writes names that, and not the leader', async () => {
+  const { confirm, state } = createFollower();
+  Object.assign(state, { cannotLeadReason: 'store-failed' });
+  const refused = expect(confirm('required')).rejects.toThrow('(its disk refuses writes)');
+  await vi.advanceTimersByTimeAsync(5000);
+  await refused;
+});
+
 test('without a leader every reader fails after five seconds, and is told the way on', async () => {
   const { confirm, state } = createFollower();
   state.leader = null;
