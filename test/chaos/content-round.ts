@@ -16,6 +16,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { CID } from 'multiformats/cid';
 import { code as rawCode } from 'multiformats/codecs/raw';
 import { createPrng } from '../../src/base/prng.ts';
+import { stepsMax } from '../../src/catalog/names.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
 import { cidOfFile, filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
@@ -45,6 +46,8 @@ const wipeNoticedMs = 30_000;
 const drainEditors = 3;
 const minUsual = 2;
 const settleMsMax = 150_000;
+/** Overwrites that are less than a second apart count as one step. */
+const stepGapMs = 1100;
 
 interface Stored {
   readonly blocks: readonly CID[];
@@ -90,6 +93,9 @@ const firstFiles = wideFiles('wide', 'edited');
 const editedFiles = new Map<string, Buffer | null>(firstFiles);
 /** The name's state after the last edit; null if that edit has failed, so that it is uncertain. */
 let editedState: [string, Stored] | null = null;
+/** The states before acknowledged removals from the name, which must stay for a day. */
+const undoPoints = new Map<string, Stored>();
+let wasRemoval = false;
 const findings: string[] = [];
 const faults: Record<string, number> = {};
 const answers: Record<string, number> = {};
@@ -101,7 +107,11 @@ const ends: EndRecord[] = [];
 
 const say = (text: string) => process.stderr.write(`  ${new Date().toISOString()} ${text}\n`);
 const isWhole = (name: Name, { blocks }: Stored): boolean => blocks.every(storeOf(name).has);
-const keptAndEdited = (): [string, Stored][] => [...kept, ...(editedState ? [editedState] : [])];
+const keptAndEdited = (): [string, Stored][] => [
+  ...kept,
+  ...undoPoints,
+  ...(editedState ? [editedState] : []),
+];
 const anyRunning = (): Name => prng.pick(names.filter((name) => cluster.node(name).running()));
 
 function count(counts: Record<string, number>, key: string): void {
@@ -176,17 +186,46 @@ async function edit(
   return true;
 }
 
+/** The CIDs in the name's history, or null if the request failed. */
+async function historyOfName(): Promise<string[] | null> {
+  const text = await call('GET', '/v1/names/edited/history');
+  if (text === null) return null;
+  return (JSON.parse(text) as { versions: { cid: string }[] }).versions.map(({ cid }) => cid);
+}
+
 /** Writes a new file into the name's sharded folder, or removes one. */
 async function editFile(): Promise<boolean> {
   const [old, oldData] = prng.pick([...editedFiles]);
   const isRemoval = oldData !== null && prng.chance(0.3);
+  // Removals that follow each other may count as one.
+  const undoPoint = isRemoval && !wasRemoval ? editedState : null;
+  wasRemoval = isRemoval;
   const path = isRemoval ? old : `wide/${prng.hex(8)}`;
   const data = Buffer.alloc(prng.pick([700, 700, 1_200_000]), path);
   editedFiles.delete(path);
   const body = { type: 'application/octet-stream', data };
   const isDone = await (isRemoval ? edit('DELETE', path) : edit('PUT', path, body));
   if (isDone) editedFiles.set(path, isRemoval ? null : data);
+  // An edit without an answer may have come between.
+  if (isDone && undoPoint && (await historyOfName())?.includes(undoPoint[0]))
+    undoPoints.set(...undoPoint);
   return isDone;
+}
+
+/** The history keeps the states before the last few overwrites anyway, so these push them out. */
+async function outlastSteps(): Promise<void> {
+  await insist('a file is removed', async () => (await editFile()) && undoPoints.size > 0);
+  for (let step = 0; step <= stepsMax + 1; step++) {
+    const body = { type: 'application/octet-stream', data: prng.hex(8) };
+    await insist('a file is replaced', () => edit('PUT', 'replaced', body));
+    await wait(stepGapMs);
+  }
+}
+
+async function checkUndoPoints(): Promise<void> {
+  const listed = await until('the history is read', historyOfName, { deadlineMs: 60_000 });
+  for (const cid of undoPoints.keys())
+    if (!listed.includes(cid)) findings.push(`lost: the history lacks the undo point ${cid}`);
 }
 
 async function checkEditedFiles(name: Name): Promise<void> {
@@ -498,8 +537,9 @@ async function play(): Promise<number> {
   await addEverywhere(base);
   await addEverywhere(base.nextVersion());
   await addBurst();
-  await insist('the name is edited', editFile);
+  await outlastSteps();
   await comeToRest();
+  await checkUndoPoints();
   for (const name of names) await checkEditedFiles(name);
   // The blocks that the two versions share must outlive the first.
   for (const entry of kept) if (entry[1].folder === base) await remove(entry);
