@@ -1,6 +1,6 @@
 /** Where content hosts are, and how they reach each other. */
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
+import { globSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -149,7 +149,10 @@ test('a block that a provider has lost comes from the next one, at once', async 
     engine.setProviders([reader.engine.provider()]);
     ({ cid } = await engine.add(entriesOf(tree), () => undefined));
   }
-  rmSync(join(sources[0]?.dir ?? '', 'blocks'), { recursive: true });
+  // Without its folder, the whole store would be reopened.
+  const files = globSync(join(sources[0]?.dir ?? '', 'blocks/*/*.data'));
+  expect(files).toHaveLength(3);
+  for (const file of files) rmSync(file);
   reader.engine.setProviders(sources.map(({ engine }) => engine.provider()));
   // Sooner than a provider counts as silent.
   const read = await readAll(reader.engine.cat(cid, '', { timeoutMs: 10_000 }));
