@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { isBuilt } from './test/e2e/program.ts';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -12,13 +13,15 @@ const cores = availableParallelism();
 // Only the search tests load the embedding model. Agents inherit this.
 process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
 
-const seeding = 'test/seed-fast-check.ts';
+const workers = isBuilt() ? ['test/bundled-workers.ts'] : [];
+const setups = ['test/seed-fast-check.ts', ...workers];
+/** Each worker strips the types of the sources that it loads. The cache does that only once. */
+const cached = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') };
 
 /** Tests of modules. The timeouts only end a test that hangs. */
 const modules: Options = {
-  // Every worker thread of a store strips the types of its sources. The cache does that only once.
-  env: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
-  setupFiles: [seeding],
+  env: cached,
+  setupFiles: setups,
   testTimeout: 60_000,
   hookTimeout: 30_000,
   expect: { poll: { timeout: 30_000 } },
@@ -26,9 +29,11 @@ const modules: Options = {
 };
 /** Node loads the sources itself. Vite's runner would make each use of an import a getter call. */
 const native: Options = { experimental: { viteModuleRunner: false, nodeLoader: false } };
-const resets = [seeding, 'test/reset-terminal.ts'];
+const resets = [...setups, 'test/reset-terminal.ts'];
 const shared: Options = { ...modules, ...native, isolate: false, setupFiles: resets };
-const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60_000 };
+const sharedWithStubs: Options = { ...shared, setupFiles: [...resets, 'test/restore-stubs.ts'] };
+const slow: Options = { testTimeout: 120_000, hookTimeout: 60_000 };
+const slowModules: Options = { ...modules, ...slow };
 /** For a stage that gets only the time which others leave. */
 const atLowPriority: Options = {
   testTimeout: 900_000,
@@ -37,9 +42,21 @@ const atLowPriority: Options = {
 };
 
 /** Tests that start agents. Their waits have deadlines that report the state of each node. */
-const agents: Options = { testTimeout: 300_000, hookTimeout: 120_000, maxWorkers: 1 };
+const agents: Options = {
+  ...native,
+  setupFiles: workers,
+  testTimeout: 300_000,
+  hookTimeout: 120_000,
+  expect: { poll: { interval: 150 } },
+  maxWorkers: 1,
+};
 /** These stages are bound by the processor. `createCluster` says what a lean cluster leaves out. */
-const leanAgents: Options = { ...agents, env: { BELLWETHER_LEAN: '1' }, maxWorkers: cores };
+const leanAgents: Options = {
+  ...agents,
+  env: { ...cached, BELLWETHER_LEAN: '1' },
+  isolate: false,
+  maxWorkers: cores,
+};
 const slowAgents: Options = { ...agents, testTimeout: 600_000, hookTimeout: 300_000 };
 
 /** Whether the test file, or a helper that it imports, has this pattern. */
@@ -134,11 +151,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['modules-long', /^test\/unit\/.*\.long\.test\.ts$/, slowModules],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
-  [
-    'agents-waiting',
-    (file) => waitingAgents.includes(file),
-    { ...leanAgents, maxWorkers: 2 * cores },
-  ],
+  ['agents-waiting', (file) => waitingAgents.includes(file), leanAgents],
   ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: cores }],
   ['daemons', /^test\/daemons\//, leanAgents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
@@ -149,13 +162,18 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
     { ...slowModules, ...native, maxWorkers: 2 * cores },
   ],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
-  ['integration', isIntegration, { ...slowModules, ...native }],
+  [
+    'integration-isolated',
+    (file) => isIntegration(file) && needsOwnWorker(file),
+    { ...slowModules, ...native },
+  ],
+  ['integration', isIntegration, { ...sharedWithStubs, ...slow }],
   ['sim', isSimulation, { ...slowModules, ...native, ...atLowPriority }],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
   ['unit-isolated', needsOwnWorker, { ...modules, ...native }],
-  ['unit-stubbed', stubs, { ...shared, setupFiles: [...resets, 'test/restore-stubs.ts'] }],
+  ['unit-stubbed', stubs, sharedWithStubs],
   ['unit', /./, shared],
 ];
 

@@ -9,8 +9,8 @@ names=()
 default_stages=()
 # The stages after whose failure no other one runs.
 vital_stages=(setup)
-# Stages that only compute, and assert nothing about time. Each runs at low priority beside the
-# stages after it, and has ended before the stage that is named here begins.
+# Each of these stages runs beside the stages after it, and has ended before the stage that is named
+# here begins.
 declare -A ends_before
 # Each stage of the last run has a line here: its name, its result and its seconds.
 times_file=.cache/stage-times/$(basename "$0").tsv
@@ -115,10 +115,7 @@ run_stage() {
     report_stage "$1"
     return
   fi
-  (
-    renice -n 19 -p "$BASHPID" >/dev/null
-    execute_stage "$1"
-  ) &
+  execute_stage "$1" &
   running[$1]=$!
 }
 

@@ -1,21 +1,25 @@
 /** Asking nodes, and asking again until the answer is the wanted one or the time is over. */
 import { setTimeout as wait } from 'node:timers/promises';
 
+/** Each question costs the agents processor time, so a long wait asks less often. */
+const pauseAfter = (waitedMs: number): number => Math.min(Math.max(50, waitedMs / 10), 500);
+
 /** Asks again until the answer is not null; throws what was seen last when the time is over. */
 export async function until<T>(
   what: string,
   ask: () => Promise<T | null> | T | null,
   options: { deadlineMs: number; everyMs?: number; seen?: () => Promise<unknown> },
 ): Promise<T> {
-  const endMs = performance.now() + options.deadlineMs;
+  const startMs = performance.now();
   for (;;) {
     const answer = await ask();
     if (answer !== null) return answer;
-    if (performance.now() > endMs) {
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > options.deadlineMs) {
       const seen = options.seen === undefined ? '' : `: ${JSON.stringify(await options.seen())}`;
       throw new Error(`${what}: not within ${options.deadlineMs} ms${seen}`);
     }
-    await wait(options.everyMs ?? 50);
+    await wait(options.everyMs ?? pauseAfter(waitedMs));
   }
 }
 

@@ -20,6 +20,17 @@ function newestSourceMs(): number {
   );
 }
 
+/** Whether no source is newer than the bundle. */
+export function isBuilt(): boolean {
+  const bundle = join(root, 'dist/bellwether.mjs');
+  return existsSync(bundle) && statSync(bundle).mtimeMs >= newestSourceMs();
+}
+
+const copies = new Set<string>();
+
+/** Whether this program is a copy of the checkout's bundle, and so behaves as the sources do. */
+export const isCopyOfBundle = (program: string): boolean => copies.has(program);
+
 /** The node binary that the project runs on, also when the tests were started by another one. */
 export function nodeBinary(): string {
   const own = join(root, 'node_modules/node/bin/node');
@@ -30,8 +41,7 @@ export function nodeBinary(): string {
 export function programIn(dir: string): string {
   const named = process.env.BELLWETHER_PROGRAM;
   if (named !== undefined && named !== '') return named;
-  const bundle = join(root, 'dist/bellwether.mjs');
-  if (!existsSync(bundle) || statSync(bundle).mtimeMs < newestSourceMs()) {
+  if (!isBuilt()) {
     const { status, stderr } = spawnSync(nodeBinary(), [join(root, 'scripts/build.mjs')]);
     if (status !== 0) throw new Error(`the bundle could not be built: ${stderr}`);
   }
@@ -40,5 +50,7 @@ export function programIn(dir: string): string {
   cpSync(join(root, 'dist'), join(dir, 'program'), { recursive: true, filter });
   const link = join(dir, 'program/node_modules');
   if (existsSync(native) && !existsSync(link)) symlinkSync(native, link);
-  return join(dir, 'program/bellwether.mjs');
+  const program = join(dir, 'program/bellwether.mjs');
+  copies.add(program);
+  return program;
 }
