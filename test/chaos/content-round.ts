@@ -38,6 +38,8 @@ const engines = {
 type Name = keyof typeof engines;
 const names = Object.keys(engines) as Name[];
 const keptMax = 8;
+/** A long round makes more undo points than a name keeps. */
+const undoPointsJudged = 4;
 const burstFiles = 64;
 /** Large enough that its copies take longer than a kill. */
 const freshBytes = 16_000_000;
@@ -209,6 +211,7 @@ async function editFile(): Promise<boolean> {
   // An edit without an answer may have come between.
   if (isDone && undoPoint && (await historyOfName())?.includes(undoPoint[0]))
     undoPoints.set(...undoPoint);
+  for (const old of [...undoPoints.keys()].slice(0, -undoPointsJudged)) undoPoints.delete(old);
   return isDone;
 }
 
