@@ -15,12 +15,20 @@ process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
 
 const workers = isBuilt() ? ['test/bundled-workers.ts'] : [];
 const setups = ['test/seed-fast-check.ts', ...workers];
-/** Each worker strips the types of the sources that it loads. The cache does that only once. */
-const cached = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') };
+/**
+ * Saves processor time. The types of each source are stripped only once. And glibc keeps the memory
+ * that it has got, in huge pages, because page faults are dear in a virtual machine.
+ */
+const thrifty = {
+  NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'),
+  GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1',
+  MALLOC_MMAP_THRESHOLD_: String(32 * 2 ** 20),
+  MALLOC_TRIM_THRESHOLD_: String(256 * 2 ** 20),
+};
 
 /** Tests of modules. The timeouts only end a test that hangs. */
 const modules: Options = {
-  env: cached,
+  env: thrifty,
   setupFiles: setups,
   testTimeout: 60_000,
   hookTimeout: 30_000,
@@ -53,7 +61,7 @@ const agents: Options = {
 /** These stages are bound by the processor. `createCluster` says what a lean cluster leaves out. */
 const leanAgents: Options = {
   ...agents,
-  env: { ...cached, BELLWETHER_LEAN: '1' },
+  env: { ...thrifty, BELLWETHER_LEAN: '1' },
   isolate: false,
   maxWorkers: cores,
 };
@@ -78,9 +86,7 @@ const containing =
 /** Only Vite's runner can replace or reload a module. */
 const replacesModules = containing(/\bvi\.(mock|doMock|hoisted|resetModules)\b/);
 /** Such a file gets its own worker. The others share one, and so load each module once. */
-const changesProcess = containing(
-  /\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ (\?\?)?= )/,
-);
+const changesProcess = containing(/\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ = )/);
 /** In a shared worker, the fake clock also gets the timers that an earlier file's code still sets. */
 const seesAllTimers = containing(/\bvi\.(getTimerCount|run\w+Timers|advanceTimersToNextTimer)/);
 const needsOwnWorker = (file: string): boolean => changesProcess(file) || seesAllTimers(file);
@@ -152,15 +158,15 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['agents-waiting', (file) => waitingAgents.includes(file), leanAgents],
-  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: cores }],
+  [
+    'upgrade',
+    /^test\/(upgrade\/|formats\/agent\.)/,
+    { ...agents, env: thrifty, maxWorkers: cores },
+  ],
   ['daemons', /^test\/daemons\//, leanAgents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, leanAgents],
-  [
-    'integration-waiting',
-    (file) => waiting.includes(file),
-    { ...slowModules, ...native, maxWorkers: 2 * cores },
-  ],
+  ['integration-waiting', (file) => waiting.includes(file), { ...slowModules, ...native }],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
   [
     'integration-isolated',

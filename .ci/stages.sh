@@ -65,7 +65,7 @@ file_times() {
 
 list_stages() {
   local name
-  for name in "${names[@]}"; do printf '%-18s %s\n' "$name" "${descriptions[$name]}"; done
+  for name in "${names[@]}"; do printf '%-20s %s\n' "$name" "${descriptions[$name]}"; done
   [ ${#default_stages[@]} -eq 0 ] || printf '\nWithout arguments: %s\n' "${default_stages[*]}"
 }
 

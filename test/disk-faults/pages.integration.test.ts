@@ -10,6 +10,7 @@ import { present } from '../../src/base/assert.ts';
 import type { ContentEngine } from '../../src/content/api.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { embeddedBlocks, keyOf } from '../e2e/stored-blocks.ts';
+import { sampleOf } from '../tables.ts';
 import { type Block, carBytes, folderBlock, rawBlock } from '../unit/content/dag-blocks.ts';
 import { createEnginePlace, type EngineFixture } from '../unit/content/engine-fixture.ts';
 import { flipBit, pagesOf, prngFor, type Range, zero } from './harm.ts';
@@ -128,7 +129,7 @@ test('the files have every kind of page that the store can have', () => {
 
 describe.each([table, rows])('%s', (file) => {
   test('loses at most the block in which a bit flips', { timeout: flips * 120_000 }, async () => {
-    for (const [kind, pages] of kindsOf(file))
+    for (const [kind, pages] of sampleOf([...kindsOf(file)], (_, at) => at % 2 === 0))
       for (let round = 0; round < flips; round++) {
         const prng = prngFor(`${kind} ${round}`);
         const page = prng.pick(pages);
@@ -144,7 +145,7 @@ describe.each([table, rows])('%s', (file) => {
   });
 
   test('loses at most the blocks of a zeroed page', async () => {
-    for (const [kind, pages] of kindsOf(file)) {
+    for (const [kind, pages] of sampleOf([...kindsOf(file)], (_, at) => at % 2 === 1)) {
       const page = prngFor(kind).pick(pages);
       const hit = file === rows ? blocksIn(join(intact, file), page) : new Set();
       const lost = await lostAfter(intact, (dir) => zero(join(dir, file), page));

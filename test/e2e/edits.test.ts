@@ -4,11 +4,12 @@ import { createPrng } from '../../src/base/prng.ts';
 import { undoPointsMax } from '../../src/catalog/name-undo.ts';
 import type { ContentListing, NameHistory } from '../../src/client/index.ts';
 import type { AskedChange } from '../../src/wire/edit-message.ts';
+import { runsWholeTables } from '../tables.ts';
 import { createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
-const clients = 64;
+const clients = runsWholeTables ? 64 : 16;
 const deadline = { deadlineMs: 120_000, everyMs: 100 };
 const names = ['master-1', 'master-2', 'worker-1'];
 const cluster = await createCluster({ names, isLean: false });
@@ -85,7 +86,7 @@ test('every acknowledged edit is in the final tree, and the passed states go', a
   const run = { acknowledged: 0, isOver: false };
   const working = Promise.all(Array.from({ length: clients }, (_, client) => work(client, run)));
   async function goOn(): Promise<void> {
-    const wanted = run.acknowledged + 200;
+    const wanted = run.acknowledged + 3 * clients;
     const isReached = () => run.acknowledged >= wanted || null;
     await Promise.race([working, until('edits are acknowledged', isReached, deadline)]);
   }

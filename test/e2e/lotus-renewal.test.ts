@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { Status } from '../../src/client/index.ts';
+import { runsWholeTables } from '../tables.ts';
 import { followingMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
 import { startArchive } from '../unit/fleet/filecoin/archive.ts';
 import { chainOf, serveExports } from '../unit/fleet/filecoin/snapshots.ts';
@@ -135,27 +136,28 @@ test('the old store outlasts a stop during the import, and goes once the new one
   expect(exports).toBe(1);
 });
 
-test('a round downloads once, through a broken connection and a kill, and leaves no file', async () => {
-  await cluster.act(second, 'POST', 'lotus/start');
-  archive.publish({ head: car });
-  archive.breaks = [50];
-  archive.stallsAt = 100;
-  const round = renew('--all', '--yes', '--from', archive.url);
-  const stalled = async () => {
-    for (const name of [target, second])
-      if ((await cluster.view(name, 'lotus'))?.renewal?.bytes === 100) return name;
-    return null;
-  };
-  const first = await vi.waitUntil(stalled, patiently);
-  await cluster.signal(first, 'SIGKILL');
-  archive.goOn();
-  cluster.start(first);
-  const { exitCode, stderr } = await round;
-  expect(exitCode, stderr).toBe(0);
-  expect(stderr).toMatch(
-    new RegExp(`renewed from ${first}, with a warning: F3 was [\\d,]+ epochs behind`),
-  );
-  expect([archive.offsets, exports]).toEqual([[0, 50, 100], 1]);
-  expect(existsSync(join(secondRepo, 'datastore/chain', imported))).toBe(true);
-  expect(globSync(join(cluster.dir, '*repo/bellwether-snapshot*'))).toEqual([]);
-});
+if (runsWholeTables)
+  test('a round downloads once, through a broken connection and a kill, and leaves no file', async () => {
+    await cluster.act(second, 'POST', 'lotus/start');
+    archive.publish({ head: car });
+    archive.breaks = [50];
+    archive.stallsAt = 100;
+    const round = renew('--all', '--yes', '--from', archive.url);
+    const stalled = async () => {
+      for (const name of [target, second])
+        if ((await cluster.view(name, 'lotus'))?.renewal?.bytes === 100) return name;
+      return null;
+    };
+    const first = await vi.waitUntil(stalled, patiently);
+    await cluster.signal(first, 'SIGKILL');
+    archive.goOn();
+    cluster.start(first);
+    const { exitCode, stderr } = await round;
+    expect(exitCode, stderr).toBe(0);
+    expect(stderr).toMatch(
+      new RegExp(`renewed from ${first}, with a warning: F3 was [\\d,]+ epochs behind`),
+    );
+    expect([archive.offsets, exports]).toEqual([[0, 50, 100], 1]);
+    expect(existsSync(join(secondRepo, 'datastore/chain', imported))).toBe(true);
+    expect(globSync(join(cluster.dir, '*repo/bellwether-snapshot*'))).toEqual([]);
+  });

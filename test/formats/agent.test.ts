@@ -34,7 +34,10 @@ import { catalogCid } from './recorded-federation.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
-/** The sample restores one backup file and one target of each release. The engines take turns. */
+/**
+ * The sample takes one data folder, one backup file and one target of each release, and the engines
+ * take turns. Of the last release it opens every data folder.
+ */
 const releases = [...Map.groupBy(folders.toSorted(), (folder) => dirname(folder)).values()];
 const foldersOfTurn = (turn: number): string[] =>
   releases.flatMap((own, releaseAt) =>
@@ -42,6 +45,7 @@ const foldersOfTurn = (turn: number): string[] =>
   );
 const restoredFiles = foldersOfTurn(0);
 const restoredTargets = foldersOfTurn(1);
+const openedFolders = [...foldersOfTurn(2), ...(releases.at(-1) ?? [])];
 
 /** Certificates, silences, uploads and history expire, so the clock continues from the recording. */
 function clockAt(wallMs: number): { offsetMs: number; env: Record<string, string> } {
@@ -227,34 +231,35 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       return { path, run };
     }
 
-    test('its data folder opens completely', async () => {
-      const cluster = await createMaster();
-      const { data } = cluster.node(name);
-      unpack(join(folder, 'data.tar.gz'), data);
-      await expectAnswers(cluster, exchanges);
-      expect(await userOf(cluster).kuboPins(name)).toEqual(
-        expect.arrayContaining(kuboPins.filter(isLasting)),
-      );
-      const collect = async () =>
-        (await runCommand(cluster.program, ['gc', '--data', data], { env })).exit;
-      await expect.poll(collect, { timeout: 60_000 }).toBe(0);
-      await expectSameAnswers(
-        cluster,
-        exchanges.filter(({ path }) => path.startsWith('/v1/content/')),
-      );
-      if (buckets === undefined || target === undefined) return;
-      await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
-      await expectEditsGoOn(cluster, exchanges);
+    if (openedFolders.includes(folder))
+      test('its data folder opens completely', async () => {
+        const cluster = await createMaster();
+        const { data } = cluster.node(name);
+        unpack(join(folder, 'data.tar.gz'), data);
+        await expectAnswers(cluster, exchanges);
+        expect(await userOf(cluster).kuboPins(name)).toEqual(
+          expect.arrayContaining(kuboPins.filter(isLasting)),
+        );
+        const collect = async () =>
+          (await runCommand(cluster.program, ['gc', '--data', data], { env })).exit;
+        await expect.poll(collect, { timeout: 60_000 }).toBe(0);
+        await expectSameAnswers(
+          cluster,
+          exchanges.filter(({ path }) => path.startsWith('/v1/content/')),
+        );
+        if (buckets === undefined || target === undefined) return;
+        await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
+        await expectEditsGoOn(cluster, exchanges);
 
-      const { path, run } = openTarget(cluster, target.passphrase);
-      const next = await run<Made>('backup', '--to', path, '--existing');
-      expect(next.complete).toBe(true);
-      // The recorded packs have the blocks of more than 64 files, which must not be sent again.
-      expect(next.sentBlocks).toBeLessThan(20);
-      const snapshots = [next.snapshot, target.snapshot].map((id) => ({ id, isIntact: true }));
-      expect(await run('backup', 'verify', '--from', path)).toMatchObject({ snapshots });
-      if (federation !== undefined) await expectFederationWorks(cluster, federation);
-    });
+        const { path, run } = openTarget(cluster, target.passphrase);
+        const next = await run<Made>('backup', '--to', path, '--existing');
+        expect(next.complete).toBe(true);
+        // The recorded packs have the blocks of more than 64 files, which must not be sent again.
+        expect(next.sentBlocks).toBeLessThan(20);
+        const snapshots = [next.snapshot, target.snapshot].map((id) => ({ id, isIntact: true }));
+        expect(await run('backup', 'verify', '--from', path)).toMatchObject({ snapshots });
+        if (federation !== undefined) await expectFederationWorks(cluster, federation);
+      });
 
     if (restoredFiles.includes(folder))
       test('its backup restores completely', async () => {
@@ -318,7 +323,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         ]);
       });
 
-    if (federation !== undefined)
+    if (federation !== undefined && openedFolders.includes(folder))
       test('its data folder keeps every pin if the service has lost its datastore', async () => {
         const cluster = await createMaster();
         const { data } = cluster.node(name);

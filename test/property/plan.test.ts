@@ -4,6 +4,7 @@ import type { PinRecord } from '../../src/catalog/query-pins.ts';
 import type { Action } from '../../src/replication/plan/action.ts';
 import type { NodeView } from '../../src/replication/plan/observed.ts';
 import { planReplication } from '../../src/replication/plan/replication.ts';
+import { runsWholeTables } from '../tables.ts';
 import { type CopyView, node as plainNode, withCopies } from '../unit/replication/plan/cluster.ts';
 import { createPlanWorld, graceRounds, type PlanWorld } from './plan-world.ts';
 
@@ -56,7 +57,7 @@ function expectGood(world: PlanWorld, seed: number): void {
 
 describe('plans cut short', () => {
   test('after any cut, delay, fault and new leader everything converges and no copy is lost', () => {
-    for (let seed = 1; seed <= 60; seed++) {
+    for (let seed = 1; seed <= (runsWholeTables ? 60 : 20); seed++) {
       const prng = createPrng(seed);
       const world = createPlanWorld(prng, { nodes: 7, pins: 20 });
       let late: readonly Action[] = [];

@@ -491,5 +491,9 @@ export function useEngine(agent: TestAgent, engine: ContentEngine): void {
 /** Waits then go by `verifiedCopiesOf`. Otherwise the copies come at once. */
 export function useCopyWaits(agent: TestAgent): void {
   const askLeader = leaderOf(() => agent);
-  Object.assign(agent, { waitForCopies: createCopyWaits(askLeader, () => false) });
+  const stores = { ...agent.stores(), upkeep: async () => ({ blocks: 1 }) };
+  Object.assign(agent, {
+    waitForCopies: createCopyWaits(askLeader, () => false),
+    stores: () => stores,
+  });
 }

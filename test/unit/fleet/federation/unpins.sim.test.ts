@@ -8,10 +8,13 @@ import { createPrng } from '../../../../src/base/prng.ts';
 import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
 import { type ClusterAllocation, unpin } from '../../../../src/daemons/cluster/rest.ts';
 import { testSeed } from '../../../seed.ts';
+import { runsWholeTables } from '../../../tables.ts';
 import type { Service } from './crdt-services.ts';
 import { cidOf, createSharedFleet, type FleetOptions } from './shared-fleet.ts';
 
-const histories = 150;
+const histories = runsWholeTables ? 150 : 50;
+/** A planted bug must be caught within so many. */
+const historiesMax = 3000;
 const steps = 140;
 const cids = [0, 1].map(cidOf);
 /** A pin in ipfs-cluster that is at most this much older than a removal here may outlast it. */
@@ -169,7 +172,7 @@ const bugs: Record<string, Plants> = {
 
 test.each(Object.entries(bugs))('the planted bug is caught: %s', async (_name, plants) => {
   let broken: string | null = null;
-  for (let number = 0; number < 20 * histories && broken === null; number++)
+  for (let number = 0; number < historiesMax && broken === null; number++)
     broken = (await runHistory(number, plants)).broken;
   expect(broken).not.toBeNull();
 });
