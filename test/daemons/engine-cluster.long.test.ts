@@ -171,7 +171,8 @@ describe('agents', () => {
     const owner = (await refused())[0] === 'master-1' ? 'master-2' : 'master-1';
 
     const cid = await side.ipfs('add', '-Q', user.file(3, 700_000));
-    await user.pin('worker-1', cid, 3);
+    // The node that shares its kubo takes no copy, so the third never comes.
+    await user.pin('worker-1', cid, 3, '?wait=false');
     expect(await user.holders('worker-1', cid, 2)).toEqual([owner, 'worker-1']);
     expect(await shared.ipfs('pin', 'ls', '--names', cid)).toContain('bellwether:');
 

@@ -37,8 +37,8 @@ export function userOf(cluster: Cluster) {
       writeFileSync(path, bytesOf(seed, bytes));
       return path;
     },
-    pin: (name: string, cid: string, copies: number) =>
-      call(name, 'PUT', `/v1/pins/${cid}`, { min: copies, max: copies }),
+    pin: (name: string, cid: string, copies: number, query = '') =>
+      call(name, 'PUT', `/v1/pins/${cid}${query}`, { min: copies, max: copies }),
     unpin: (name: string, cid: string) => call(name, 'DELETE', `/v1/pins/${cid}`),
     /** Waits for this many verified copies, and returns the names of their nodes. */
     holders: (name: string, cid: string, copies: number): Promise<string[]> =>

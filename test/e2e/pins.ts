@@ -9,8 +9,8 @@ interface Pin {
   readonly copies: readonly { node: string; verified: boolean | null }[];
 }
 
-export const pinOf = (of: Cluster, name: string, cid: string): Promise<Pin | null> =>
-  getJson<Pin>(`${of.node(name).url}/v1/pins/${cid}`);
+export const pinOf = (of: Cluster, name: string, cid: string, query = ''): Promise<Pin | null> =>
+  getJson<Pin>(`${of.node(name).url}/v1/pins/${cid}${query}`);
 
 export async function addFile(
   of: Cluster,

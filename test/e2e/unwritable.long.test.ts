@@ -26,7 +26,7 @@ test('the other members name a node whose store is unwritable, until a copy succ
   for (const link of links) symlinkSync(join(cluster.dir, 'away/folder'), link);
   const file = join(cluster.dir, 'file');
   writeFileSync(file, randomBytes(4_000_000));
-  await runCommand(cluster.program, ['add', file, '--min', '2', '--max', '2', '--data', data]);
+  await runCommand(cluster.program, ['add', file, '--no-wait', '--data', data]);
   const told = { code: 'content-unwritable', severity: 'critical', nodes: ['worker-1'] };
   await expect.poll(incidents, patiently).toContainEqual(expect.objectContaining(told));
 

@@ -28,7 +28,8 @@ test('what-if agrees with the loss of each node, and of a majority', async () =>
   const pins: { cid: string; min: number; max: number }[] = [];
   for (const [min = 1, max = 1] of policies)
     pins.push({ cid: await addFile(it, 'master-1', min, max), min, max });
-  const seenBy = (name: string) => Promise.all(pins.map(({ cid }) => pinOf(it, name, cid)));
+  const seenBy = (name: string) =>
+    Promise.all(pins.map(({ cid }) => pinOf(it, name, cid, '?consistency=local')));
   /** The holders of each pin, once each has exactly its allocated copies. */
   const settled = (): Promise<string[][]> =>
     until(
