@@ -15,20 +15,12 @@ process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
 
 const workers = isBuilt() ? ['test/bundled-workers.ts'] : [];
 const setups = ['test/seed-fast-check.ts', ...workers];
-/**
- * Saves processor time. The types of each source are stripped only once. And glibc keeps the memory
- * that it has got, in huge pages, because page faults are dear in a virtual machine.
- */
-const thrifty = {
-  NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled'),
-  GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1',
-  MALLOC_MMAP_THRESHOLD_: String(32 * 2 ** 20),
-  MALLOC_TRIM_THRESHOLD_: String(256 * 2 ** 20),
-};
+/** Each worker strips the types of the sources that it loads. The cache does that only once. */
+const cached = { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') };
 
 /** Tests of modules. The timeouts only end a test that hangs. */
 const modules: Options = {
-  env: thrifty,
+  env: cached,
   setupFiles: setups,
   testTimeout: 60_000,
   hookTimeout: 30_000,
@@ -61,7 +53,7 @@ const agents: Options = {
 /** These stages are bound by the processor. `createCluster` says what a lean cluster leaves out. */
 const leanAgents: Options = {
   ...agents,
-  env: { ...thrifty, BELLWETHER_LEAN: '1' },
+  env: { ...cached, BELLWETHER_LEAN: '1' },
   isolate: false,
   maxWorkers: cores,
 };
@@ -158,11 +150,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['agents-waiting', (file) => waitingAgents.includes(file), leanAgents],
-  [
-    'upgrade',
-    /^test\/(upgrade\/|formats\/agent\.)/,
-    { ...agents, env: thrifty, maxWorkers: cores },
-  ],
+  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, env: cached, maxWorkers: cores }],
   ['daemons', /^test\/daemons\//, leanAgents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, leanAgents],
