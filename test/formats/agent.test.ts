@@ -36,7 +36,7 @@ const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*
 
 /**
  * The sample takes one data folder, one backup file and one target of each release, and the engines
- * take turns. Of the last release it opens every data folder.
+ * take turns. It opens every data folder of the last release, and the small ones without buckets.
  */
 const releases = [...Map.groupBy(folders.toSorted(), (folder) => dirname(folder)).values()];
 const foldersOfTurn = (turn: number): string[] =>
@@ -231,7 +231,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       return { path, run };
     }
 
-    if (openedFolders.includes(folder))
+    if (buckets === undefined || openedFolders.includes(folder))
       test('its data folder opens completely', async () => {
         const cluster = await createMaster();
         const { data } = cluster.node(name);
