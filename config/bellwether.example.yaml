@@ -12,7 +12,7 @@ httpHost: 127.0.0.1
 httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
-readToken: auto # always: local reads need a token too; set it behind a reverse proxy
+readToken: content # always: the status needs a token too; auto: local programs read everything
 consistency: linearizable # local: reads need no leader, and may miss acknowledged writes
 http:
   # tls: # the HTTP, MCP, S3 and clusterApi ports then speak only TLS; reloaded on change
@@ -164,10 +164,11 @@ daemons:
   #   mode: managed # managed: the agent runs it; external: the agent only probes it; off
   #   binary: /usr/local/bin/ipfs   # default: the install folder, then PATH
   #   folder: /var/lib/ipfs         # default: <data>/daemons/ipfs/home
-  #   ports: { rpc: 5001, gateway: 8080, swarm: 4001 } # a busy port is replaced by the next free one
-  #   network: public # local: restricted to this machine, until set to public
+  #   ports: { swarm: 4001 }        # a busy port is replaced by the next free one
+  #   auth: none # opens the ports rpc (5001) and gateway (8080) to every local user
+  #   network: public # consents to copies in a public kubo; local: restricted to this machine
   #   privateNetwork: true # connect only to daemons with the cluster's network key, until set to false
-  #                        # default: true for a new kubo that stores copies, unless network is set
+  #                        # default: true for a kubo of the agent's that gets content
   #   storageMax: 100000000000      # repository limit in bytes; default: the disk's size
   #   limits: { memoryBytes: 2000000000, files: 8192, cpus: 2 }
   #   autoHeal: true
@@ -175,7 +176,7 @@ daemons:
   # ipfs_cluster_service: # the agents supply its secret, peers and trusted peers
   #   mode: by-role # managed if this node may lead, otherwise off
   #   takeOver: false # true: reconfigure a folder that you made; it then leaves its own cluster
-  #   ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 }
+  #   ports: { api: 9094, cluster: 9096, pinning: 9093 } # with auth: none also proxy: 9095
   #   settings: { CLUSTER_STATELESS_CONCURRENTPINS: "20" } # CLUSTER_... variables; they override the agent's
   # ipfs_cluster_follow:
   #   mode: by-role # managed if this node may not lead and is not a witness, otherwise off

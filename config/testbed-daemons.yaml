@@ -9,5 +9,3 @@ openProbes: true
 workersMayLead: false
 content:
   engine: ipfs-cluster
-daemons:
-  ipfs: { mode: managed, privateNetwork: true }

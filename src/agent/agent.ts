@@ -10,6 +10,7 @@ import { createNetworkService } from '../content/transfer/network/network-servic
 import { serveEdits } from '../names/edit-rpc.ts';
 import { serveS3Seed } from '../node/access/s3-seed.ts';
 import type { Config } from '../node/config/config.ts';
+import { readDaemonsRecord } from '../node/config/daemons-record.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/start-tracing.ts';
@@ -259,7 +260,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
     logger: context.logger,
   };
   const onBug = context.onFailure;
-  const { loops, ...pinset } = createPinset(facade, { gateways, network, onBug });
+  const kuboWasPublic = readDaemonsRecord(config.data)?.wasPublic === true;
+  const { loops, ...pinset } = createPinset(facade, { gateways, network, kuboWasPublic, onBug });
   state.loopFindings = loops.findings;
   state.turnOf = pinset.names.turnOf;
   // A spread would evaluate the facade's getters.

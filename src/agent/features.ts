@@ -11,6 +11,7 @@ import { createPins } from '../pins/feature.ts';
 import type { Round } from '../pins/rounds.ts';
 import { createAnnouncer } from '../publish/announcer.ts';
 import { createPublishing } from '../publish/feature.ts';
+import { watchPrivateKubo } from '../publish/private-kubo.ts';
 import { createS3 } from '../s3/feature.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 
@@ -25,11 +26,14 @@ export interface PinsetOptions {
     readonly url: string | null;
     readonly logger: Logger;
   };
+  /** Whether kubo has left the public IPFS network without a line that says so. */
+  readonly kuboWasPublic?: boolean;
   /** Gets the loops' internal errors. Others count only if they last (system/loop-registry.ts). */
   readonly onBug: (what: string, error: unknown) => void;
 }
 
-export function createPinset(deps: NameDeps, { gateways, network, onBug }: PinsetOptions) {
+export function createPinset(deps: NameDeps, options: PinsetOptions) {
+  const { gateways, network, kuboWasPublic = false, onBug } = options;
   const stopped = new AbortController();
   let leads = true;
   const dht = network?.fetch ? network.service : null;
@@ -74,7 +78,10 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
   const s3 = createS3(deps, names.operations.names.edit);
   const publishing = createPublishing(deps, announcer);
   const backups = createBackups(deps);
-  const loops = [pins, names, s3, publishing, backups].flatMap(({ rounds }) => rounds.map(loopOf));
+  const fetches = dht !== null || gateways.length > 0;
+  const kubo = watchPrivateKubo(deps, { fetches, announces: announcer !== null, kuboWasPublic });
+  const features = [pins, names, s3, publishing, backups];
+  const loops = [...features.flatMap(({ rounds }) => rounds), kubo.round].map(loopOf);
 
   return {
     ...pins.operations,
@@ -92,7 +99,7 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
         if (leads) for (const loop of loops) loop.wake();
       },
       /** What keeps the loops from their work, for this node's health. */
-      findings: () => [...names.findings(), ...(announcer?.findings() ?? [])],
+      findings: () => [...names.findings(), ...kubo.findings(), ...(announcer?.findings() ?? [])],
       finishEdits: names.finishEdits,
       stop: async (): Promise<void> => {
         stopped.abort();

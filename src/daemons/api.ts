@@ -21,6 +21,8 @@ export interface DaemonContext {
   readonly folder: string;
   /** Whether that folder lies under `DATA/daemons`, which belongs to the agent. */
   readonly inDataFolder?: boolean;
+  /** The agent's closed folder for this daemon's records and sockets. */
+  readonly runFolder: string;
   /** Full path of its binary. */
   readonly binary: string;
   /** Port name to number: `{rpc: 5001, gateway: 8080, swarm: 4001}`. */
@@ -107,6 +109,8 @@ export interface DaemonAdapter {
   readonly ports: Readonly<Record<string, number>>;
   /** The ports that a user's folder fixes. They are not moved, even if they are busy. */
   keptPorts?(home: DaemonHome): Readonly<Record<string, number>>;
+  /** If its API answers only the agent's user: the ports that it does not open. Otherwise null. */
+  closedPorts?(home: DaemonHome): readonly string[] | null;
   /** Names of the ports that it uses for UDP too. */
   readonly udpPorts?: readonly string[];
   readonly api: string;

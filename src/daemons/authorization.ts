@@ -16,7 +16,7 @@ export function readSecret(file: string): string {
 
 /** The value of the `Authorization` header. Throws if the file cannot be read. */
 export function authorizationOf({ auth }: DaemonOptions): string | null {
-  if (auth === undefined) return null;
+  if (auth === undefined || auth === 'none') return null;
   const secret = readSecret(auth.file);
   if (auth.type === 'bearer') return `Bearer ${secret}`;
   return `Basic ${Buffer.from(secret).toString('base64')}`;

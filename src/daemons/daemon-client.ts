@@ -15,6 +15,7 @@ import { hideQuoted, secretsIn } from '../base/secrets.ts';
 import { clipped } from '../base/words.ts';
 import { createHttpClient, type HttpResponse } from '../system/http-client.ts';
 import { briefly } from '../wire/decode-checked.ts';
+import { httpBaseOf, socketOf } from './listen-address.ts';
 
 const bytesMaxDefault = 8 * 1024 * 1024;
 const linesMax = 1_000_000;
@@ -24,7 +25,7 @@ const turnBytes = 64 * 1024;
 
 /** The base URL of a daemon's API and the credentials that it requires. */
 export interface Endpoint {
-  /** Without a slash at its end, such as http://127.0.0.1:5001. */
+  /** Without a slash at its end, such as http://127.0.0.1:5001 or unix:/run/kubo.sock. */
   readonly url: string;
   /** Value of the `Authorization` header, or null. */
   readonly authorization: string | null;
@@ -209,11 +210,13 @@ async function* formOf(file: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
 }
 
 export function createDaemonClient(endpoint: Endpoint, connections = connectionsMax): DaemonClient {
-  const http = createHttpClient({ ...endpoint.tls, connections, direct: !endpoint.isOutside });
+  const { url, tls, isOutside } = endpoint;
+  const socketPath = socketOf(url);
+  const http = createHttpClient({ ...tls, connections, socketPath, direct: !isOutside });
 
   async function send(ask: Ask): Promise<HttpResponse> {
     const { method = 'GET', path, query = {}, body, upload, signal } = ask;
-    const at = new URL(`${endpoint.url}${path}`);
+    const at = new URL(`${httpBaseOf(url)}${path}`);
     for (const [name, value] of Object.entries(query))
       for (const one of [value ?? []].flat()) at.searchParams.append(name, String(one));
     const headers: Record<string, string> = {};

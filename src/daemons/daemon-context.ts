@@ -17,14 +17,13 @@ export function daemonHome(options: DaemonOptions, runFolder: string): DaemonHom
   return { options, folder, inDataFolder };
 }
 
-export interface DaemonContextParts extends Omit<DaemonContext, 'folder' | 'inDataFolder' | 'run'> {
-  readonly runFolder: string;
-}
+export type DaemonContextParts = Omit<DaemonContext, 'folder' | 'inDataFolder' | 'run'>;
 
 export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
   const { options, runFolder, binary, ports, endpointOf, peerIdOf } = parts;
   return {
     ...daemonHome(options, runFolder),
+    runFolder,
     binary,
     ports,
     endpointOf,

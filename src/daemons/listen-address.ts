@@ -21,3 +21,19 @@ export function firstPort(value: unknown): number | null {
   const url = firstUrl(value);
   return url === null ? null : Number(url.slice(url.lastIndexOf(':') + 1));
 }
+
+const socketScheme = 'unix:';
+
+/** The URL that stands for an HTTP API on the first Unix socket among these addresses, or null. */
+export function firstSocketUrl(value: unknown): string | null {
+  const address = addressList(value).find((one) => one.startsWith('/unix/'));
+  return address === undefined ? null : socketScheme + address.slice('/unix'.length);
+}
+
+/** The socket's path in such a URL; null for any other URL. */
+export const socketOf = (url: string): string | null =>
+  url.startsWith(socketScheme) ? url.slice(socketScheme.length) : null;
+
+/** The base of the requests to an API. A socket is on this machine. */
+export const httpBaseOf = (url: string): string =>
+  socketOf(url) === null ? url : 'http://localhost';

@@ -16,7 +16,7 @@ import type { Daemon, DaemonAdapter, DaemonContext, DaemonView, Remarks } from '
 import { type BinaryChoice, findBinary } from './binaries.ts';
 import { daemonFailureOf } from './cause.ts';
 import type { Endpoint } from './daemon-client.ts';
-import { createDaemonContext, homeDirOf } from './daemon-context.ts';
+import { createDaemonContext, daemonHome, homeDirOf } from './daemon-context.ts';
 import type { NextOptions } from './edited-options.ts';
 import { exitReason, howOf } from './exit-reason.ts';
 import { watchGrowth } from './growth.ts';
@@ -29,7 +29,7 @@ import { diskWork, findProcesses, oomKills } from './proc.ts';
 import { adoptProcess, type DaemonProcess, type ProcessEnd } from './process.ts';
 import { watchStartConditions } from './start-conditions.ts';
 import type { StartParts } from './start-process.ts';
-import { startProcess } from './start-process.ts';
+import { isClosed, startProcess, wantedPorts } from './start-process.ts';
 import type {
   SuperviseAction,
   SuperviseEvent,
@@ -134,6 +134,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     options: () => options,
     next: nextOptions,
     folder,
+    isClosed: () => isClosed(adapter, daemonHome(options, runFolder)),
     binary: ({ binary }) => findBinary(binaries(), binary, env),
     awaitedLock: () => {
       const { state, lastFailure } = supervisor.view(nowMs());
@@ -173,7 +174,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   function noteIgnoredSettings(): void {
     if (conditions.remarks().problems.length > 0) return;
     try {
-      ignored = adapter.ignoredSettings?.({ options, folder }) ?? [];
+      ignored = adapter.ignoredSettings?.(daemonHome(options, runFolder)) ?? [];
     } catch (thrown) {
       deps.onFailure(`${title}: its settings can't be read`, thrown);
     }
@@ -335,7 +336,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       mode: 'managed',
       supervision: supervisor.view(nowMs()),
       probeState: withLimit(prober.state(), limit),
-      ports: context?.ports ?? { ...adapter.ports, ...options.ports },
+      ports: context?.ports ?? wantedPorts(adapter, daemonHome(options, runFolder)),
       url: endpoint()?.url ?? null,
       folder,
       binary: context?.binary ?? null,

@@ -49,16 +49,19 @@ const daemonSchema = z.strictObject({
   ports: z.record(z.string().max(32), port).optional(),
   /** external: the base of its API. */
   url: z.url({ protocol: /^https?$/ }).optional(),
-  auth: authSchema.optional(),
+  /** `none` opens a managed daemon's API to every local user. @default the agent's user only */
+  auth: z
+    .union([authSchema, z.literal('none')], 'takes none, or { type: basic or bearer, file: FILE }')
+    .optional(),
   tls: tlsSchema.optional(),
   limits: limitsSchema.optional(),
   /** kubo: repo size limit. @default the disk's size; an operator's repo keeps its own limit */
   storageMax: bytes.optional(),
-  /** kubo: `local` confines it to this machine. @default as before; at first public */
+  /** kubo: `local` confines it to this machine. `public` consents to copies in a public one. */
   network: z.enum(['public', 'local']).optional(),
   /**
    * kubo: admits only peers with the cluster's network key.
-   * @default as before; true for a new kubo that stores copies, unless `network` is set
+   * @default as before; true for a kubo of the agent's that gets content
    */
   privateNetwork: z.boolean().optional(),
   /** lotus: a chain snapshot (path or URL) for the first start. Renewals use a URL too. */
@@ -96,7 +99,8 @@ export type DaemonsOptions = z.infer<typeof daemonsSchema>;
 export function daemonIssues(type: string, options: DaemonOptions): string[] {
   const at = `daemons.${type}`;
   const issues: string[] = [];
-  const { mode = 'off', url, auth, tls } = options;
+  const { mode = 'off', url, tls } = options;
+  const auth = options.auth === 'none' ? undefined : options.auth;
   if (mode === 'external' && url === undefined)
     issues.push(`${at}.url: an external daemon needs the URL of its API`);
   const takesAuth = mode !== 'off' && (type === 'ipfs' || type === 'ipfs_cluster_service');
@@ -125,6 +129,10 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
       issues.push(`${at}.follow: only ipfs_cluster_follow can follow a foreign cluster`);
     issues.push(...followIssues(`${at}.follow`, options.follow));
   }
+  if (mode === 'external' && options.network !== undefined && type !== 'ipfs')
+    issues.push(`${at}.network: only ipfs (kubo) takes it`);
+  if (mode === 'external' && options.network === 'local')
+    issues.push(`${at}.network: the agent can't confine an external kubo. It takes public`);
   if (mode === 'external')
     for (const name of [
       'binary',
@@ -132,7 +140,6 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
       'takeOver',
       'limits',
       'storageMax',
-      'network',
       'privateNetwork',
       'follow',
       'settings',

@@ -59,7 +59,7 @@ function findingsOf(
     // snapshot is deleted after its import.
     warnings: [
       ...(binary === undefined ? ofProgram : []),
-      ...failureOf('auth.file', () => auth && readSecret(auth.file)),
+      ...failureOf('auth.file', () => typeof auth === 'object' && readSecret(auth.file)),
       ...failureOf('snapshot', () => snapshot && checkedSource(snapshot)),
       ...(type === 'ipfs' ? overriddenSettings(options) : []),
       ...(type.startsWith('ipfs_cluster_') ? unknownSettings(options) : []),

@@ -35,17 +35,26 @@ const sorted = (_name: string, value: unknown): unknown =>
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value;
 
-/** Hashes, because settings may hold secrets. */
-export const optionHashes = (options: DaemonOptions): Record<string, string> =>
-  Object.fromEntries(
+/**
+ * Hashes, because settings may hold secrets. A closed API counts as other ports, so that release
+ * 0.7 too restarts a daemon that it has adopted and can't reach.
+ */
+export function optionHashes(options: DaemonOptions, isClosed: boolean): Record<string, string> {
+  const given = { ...options, ...(isClosed && { ports: { ...options.ports, isClosed } }) };
+  return Object.fromEntries(
     readAtStart
-      .filter((name) => options[name] !== undefined)
-      .map((name) => [name, hash('sha256', JSON.stringify(options[name], sorted), 'hex')]),
+      .filter((name) => given[name] !== undefined)
+      .map((name) => [name, hash('sha256', JSON.stringify(given[name], sorted), 'hex')]),
   );
+}
 
 /** The options that differ from those with which the process was started, if they were noted. */
-export function changedOptions({ applied }: ProcessNote, options: DaemonOptions): string[] {
-  const hashes = optionHashes(options);
+export function changedOptions(
+  { applied }: ProcessNote,
+  options: DaemonOptions,
+  isClosed: boolean,
+): string[] {
+  const hashes = optionHashes(options, isClosed);
   return applied ? readAtStart.filter((name) => applied.options[name] !== hashes[name]) : [];
 }
 
@@ -54,6 +63,8 @@ export interface ConditionsDeps {
   readonly options: () => DaemonOptions;
   readonly next: () => Promise<NextOptions>;
   readonly folder: string;
+  /** Whether a start would let its API answer only the agent's user. */
+  readonly isClosed: () => boolean;
   /** The program that a start would run. Throws if there is none. */
   readonly binary: (options: DaemonOptions) => string;
   /** The daemon's lock file, while it waits after a start that found it locked; otherwise null. */
@@ -126,7 +137,7 @@ export function watchStartConditions(deps: ConditionsDeps): StartConditions {
       running = note;
       whileDown = null;
       dueMs = Number.NEGATIVE_INFINITY;
-      const changed = note === null ? [] : changedOptions(note, deps.options());
+      const changed = note === null ? [] : changedOptions(note, deps.options(), deps.isClosed());
       const text = changedText(changed);
       remarks = { problems: changed.length === 0 ? [] : [{ code: outdatedEverywhere, text }] };
     },

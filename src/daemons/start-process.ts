@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
 import { fileStamp } from '../system/file-stamp.ts';
 import { daemonTypes } from '../wire/enums.ts';
-import type { DaemonAdapter, DaemonContext } from './api.ts';
+import type { DaemonAdapter, DaemonContext, DaemonHome } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
 import { createDaemonContext, daemonHome, homeDirOf } from './daemon-context.ts';
@@ -39,6 +39,15 @@ export interface Started {
 const same = (a: Readonly<Record<string, number>>, b: Readonly<Record<string, number>>): boolean =>
   JSON.stringify(Object.entries(a).sort()) === JSON.stringify(Object.entries(b).sort());
 
+export const isClosed = (adapter: DaemonAdapter, home: DaemonHome): boolean =>
+  (adapter.closedPorts?.(home) ?? null) !== null;
+
+export function wantedPorts(adapter: DaemonAdapter, home: DaemonHome): Record<string, number> {
+  const closed = adapter.closedPorts?.(home) ?? [];
+  const all = Object.entries({ ...adapter.ports, ...home.options.ports });
+  return Object.fromEntries(all.filter(([name]) => !closed.includes(name)));
+}
+
 export async function startProcess(
   parts: StartParts,
   reservations: PortReservations,
@@ -49,9 +58,10 @@ export async function startProcess(
   const binary = findBinary(adapter.binaries, options.binary, process.env);
   await adapter.mend?.(homeDirOf(options, runFolder));
   checkHome(parts);
-  const wanted = { ...adapter.ports, ...options.ports };
+  const home = daemonHome(options, runFolder);
+  const wanted = wantedPorts(adapter, home);
   const last = readNote(runFolder);
-  const kept = adapter.keptPorts?.(daemonHome(options, runFolder)) ?? {};
+  const kept = adapter.keptPorts?.(home) ?? {};
   const { ports: chosen, notes } = await choosePorts({
     title: adapter.title,
     wanted: Object.fromEntries(Object.entries(wanted).filter(([name]) => !(name in kept))),
@@ -70,7 +80,10 @@ export async function startProcess(
   if (signal.aborted) throw new CauseError('failed', 'the agent is stopping');
   const spread = daemonTypes.indexOf(adapter.type);
   const limits = limitsOf(options.limits ?? {}, machineOf(process.env), spread);
-  const applied = { options: optionHashes(options), program: await fileStamp(binary) };
+  const applied = {
+    options: optionHashes(options, isClosed(adapter, home)),
+    program: await fileStamp(binary),
+  };
   const process_ = await launchProcess({
     folder: runFolder,
     note: { ...noteFor([binary, ...prepared.args], ports, wanted), applied },

@@ -10,6 +10,7 @@ import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
+import { CauseError } from '../daemons/cause.ts';
 import { federationName } from '../daemons/cluster/federation.ts';
 import { createForeignPeers } from '../daemons/cluster/foreign-peers.ts';
 import {
@@ -19,12 +20,14 @@ import {
 } from '../daemons/cluster/template.ts';
 import { openTemplatePort, type TemplatePort } from '../daemons/cluster/template-port.ts';
 import type { ConfigFile } from '../daemons/edited-options.ts';
+import { lacksConsent, noConsentText } from '../daemons/kubo/consent.ts';
 import { createDaemons, type Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Finding } from '../health/rules/score.ts';
 import { askPeerId } from '../mesh/ask-peer-id.ts';
 import type { AuditLog } from '../node/access/api.ts';
 import type { Config } from '../node/config/config.ts';
+import { putsContentInKubo } from '../node/config/engine.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
@@ -132,6 +135,9 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     templatePort === null
       ? templateUrlOf(deps.statusUrl(), deps.folder.token)
       : templateUrlOf(templatePort.origin, templatePort.password);
+  const isKuboExposed = (): boolean =>
+    lacksConsent(config.daemons.ipfs ?? {}, daemons.one('ipfs').view()) &&
+    putsContentInKubo(config);
   const turns = {
     nowMs,
     kuboIsStore,
@@ -154,7 +160,10 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     dataFolder: deps.folder.path,
     daemons: () => daemons,
     templateUrl,
-    beforeStart: (ranBefore): Promise<void> => guard.beforeStart(ranBefore),
+    beforeStart: async (ranBefore): Promise<void> => {
+      if (!ranBefore && isKuboExposed()) throw new CauseError('bad-config', noConsentText);
+      await guard.beforeStart(ranBefore);
+    },
   });
   const guard = createPinGuard({
     ...common,
@@ -201,6 +210,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     federation,
     daemons: () => daemons,
     kuboPeers: peering.peers,
+    isKuboExposed,
     hasPrivateKubo: config.daemons.ipfs?.privateNetwork === true,
   });
   const { engine } = config.content;

@@ -73,10 +73,11 @@ const lastingMs: Ms = 30_000;
 const externalAloneMs: Ms = 18_000;
 const remedies = new Map([
   [nonceGap, 'send a message with that nonce; see `lotus mpool pending --local`'],
+  ['kubo-unreachable', 'a managed kubo has a port only with daemons.ipfs.auth: none'],
   ['leader-disconnected', 'check that one runs, the swarm port and the secret'],
   [
     'pins-failed',
-    '`ipfs-cluster-ctl recover --local` on that machine retries at once; ' +
+    '`ipfs-cluster-ctl recover --local` there retries at once, after `bellwether daemon env`; ' +
       'remove a pin that nobody can fetch',
   ],
 ]);

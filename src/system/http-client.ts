@@ -20,6 +20,8 @@ export interface HttpOptions {
   readonly serverName?: string | null;
   /** Resolves the host names of direct connections. @default the system's */
   readonly lookup?: LookupFunction;
+  /** Direct connections go to this Unix socket, whatever the URL's host. */
+  readonly socketPath?: string | null;
   /** For each origin. @default unlimited */
   readonly connections?: number;
   /** A login is not passed on to another origin. @default 0 */
@@ -49,7 +51,7 @@ export interface HttpClient {
 async function open(options: HttpOptions): Promise<HttpClient> {
   const { Agent, EnvHttpProxyAgent, interceptors, request } = await import('./undici.ts');
   const { ca, serverName, connections, redirectsMax = 0, silenceMsMax = 0 } = options;
-  const { env = process.env, lookup } = options;
+  const { env = process.env, lookup, socketPath } = options;
   const tls = { ...(ca && { ca }), ...(serverName && { servername: serverName }) };
   const shared = {
     // `connections` limits the requests at once only if a connection carries one at a time.
@@ -59,7 +61,8 @@ async function open(options: HttpOptions): Promise<HttpClient> {
     connect: tls,
     ...(connections && { connections }),
   };
-  const direct = new Agent({ ...shared, connect: { ...tls, ...(lookup && { lookup }) } });
+  const connect = { ...tls, ...(lookup && { lookup }), ...(socketPath && { socketPath }) };
+  const direct = new Agent({ ...shared, connect });
   let proxied: Dispatcher | null = null;
 
   // Decided for each dispatch, because a redirect may lead to another host.

@@ -97,3 +97,6 @@ export function oldOptionsText(pendingRestart: readonly string[] = []): string |
   const note = pendingRestart.find((text) => beginnings.some((one) => text.startsWith(one)));
   return note === undefined ? null : `runs again, but with its old options: ${note}`;
 }
+
+/** The line that lets a kubo on the public IPFS network store the cluster's content. */
+export const consentLine = 'daemons.ipfs.network: public';

@@ -8,7 +8,9 @@ import type { KuboLink } from '../../content/stores/kubo/kubo-link.ts';
 import { type Daemon, type DaemonView, presentFailureOf, stuck } from '../../daemons/api.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { withClient } from '../../daemons/daemon-client.ts';
+import { lacksConsent, noConsentText } from '../../daemons/kubo/consent.ts';
 import { type Claim, claimKubo } from '../../daemons/kubo/kubo-claim.ts';
+import type { DaemonOptions } from '../../daemons/options.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 
@@ -23,6 +25,7 @@ export const kuboStarting: KuboLink = { state: 'starting', why: 'kubo is startin
 
 export interface KuboWatchDeps {
   readonly daemon: Pick<Daemon, 'view' | 'endpoint'>;
+  readonly options?: DaemonOptions | undefined;
   readonly servicePid?: () => number | null;
   /** null if this node stores nothing in kubo. */
   readonly claim: Claim | null;
@@ -32,11 +35,19 @@ export interface KuboWatchDeps {
   readonly onFailure: (error: unknown) => void;
 }
 
-/** Returns why this node may not store its copies in the kubo, or null. */
-async function refusalOf(endpoint: Endpoint, claim: Claim): Promise<string | null> {
+/**
+ * Returns why this node may not store its copies in the kubo, or null. A kubo that it has claimed
+ * before goes on storing without consent, under an incident.
+ */
+async function refusalOf(
+  endpoint: Endpoint,
+  claim: Claim,
+  hasConsent: boolean,
+): Promise<string | null> {
   const owner = await withClient(endpoint, (client) =>
-    withDeadline(claimMsMax, 'kubo', (signal) => claimKubo(client, claim, signal)),
+    withDeadline(claimMsMax, 'kubo', (signal) => claimKubo(client, claim, signal, hasConsent)),
   );
+  if (owner === null) return noConsentText;
   if (owner === claim.node) return null;
   return `the kubo at ${endpoint.url} already stores the copies of ${owner}`;
 }
@@ -52,11 +63,13 @@ export function createKuboWatch(deps: KuboWatchDeps) {
   let wasAway = false;
   let claimed: { readonly refusal: string | null; readonly atMs: Ms } | null = null;
 
-  async function refusal(endpoint: Endpoint): Promise<string | null> {
+  async function refusal(endpoint: Endpoint, view: DaemonView): Promise<string | null> {
     if (deps.claim === null) return null;
     if (claimed !== null && performance.now() - claimed.atMs < claimEveryMs) return claimed.refusal;
     try {
-      claimed = { refusal: await refusalOf(endpoint, deps.claim), atMs: performance.now() };
+      const hasConsent = !lacksConsent(deps.options ?? {}, view);
+      const found = await refusalOf(endpoint, deps.claim, hasConsent);
+      claimed = { refusal: found, atMs: performance.now() };
     } catch (thrown) {
       if (claimed === null) return `kubo can't be used: ${errorText(thrown)}`.slice(0, 500);
       claimed = { ...claimed, atMs: performance.now() };
@@ -88,7 +101,7 @@ export function createKuboWatch(deps: KuboWatchDeps) {
     if (tooOld !== null) return { state: 'down', why: tooOld };
     // A node that has not applied its own admission may not know the member that has the kubo.
     if (claimed === null && deps.claim?.isMember(deps.claim.node) === false) return link;
-    const why = await refusal(endpoint);
+    const why = await refusal(endpoint, view);
     if (why !== null) return { state: 'down', why };
     const { peer_count: peers, agents_repo: ownsRepo } = finding?.facts ?? {};
     const repo = { ownsRepo: ownsRepo === true, ...(folder !== null && { folder }) };

@@ -168,6 +168,7 @@ export function createNodeEngine(
   };
   const watch = createKuboWatch({
     daemon: deps.daemons.one('ipfs'),
+    options: config.daemons.ipfs,
     servicePid: () => deps.daemons.one('ipfs_cluster_service').view().pid,
     claim: name === 'embedded' ? null : claim,
     onChange: (link) => {

@@ -34,6 +34,7 @@ import { restartAll } from '../restart-all.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
 import { walletLines } from '../wallet-lines.ts';
+import { printEnvironment } from './daemon-env.ts';
 import { addRenewCommand } from './daemon-renew.ts';
 
 const followEveryMs = 500;
@@ -260,4 +261,9 @@ export function addDaemonCommands(program: Command, act: Act): void {
     );
   for (const command of daemon.commands)
     command.option('--node <name>', "the daemon's member (default: the agent's own)");
+  daemon
+    .command('env')
+    .description("print the shell lines with which this machine's clients reach a managed daemon")
+    .argument('<daemon>', typeHelp)
+    .action(act((context) => printEnvironment(context, typeOf(context.args[0]))));
 }

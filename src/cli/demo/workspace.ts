@@ -66,14 +66,14 @@ async function daemonConfig(
     return taken;
   };
   const managed = { mode: 'managed' };
-  const kubo = { ...managed, network: 'local', ports: await ports(['rpc', 'gateway', 'swarm']) };
+  const kubo = { ...managed, network: 'local', ports: await ports(['swarm']) };
   if (engine === 'kubo') return { daemons: { ...daemonTiming, ipfs: kubo } };
   const ofCluster =
     role === 'master'
       ? {
           ipfs_cluster_service: {
             ...managed,
-            ports: await ports(['api', 'proxy', 'cluster', 'pinning']),
+            ports: await ports(['api', 'cluster', 'pinning']),
           },
         }
       : {

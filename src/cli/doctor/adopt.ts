@@ -11,6 +11,7 @@ import { programs } from '../../daemons/binaries.ts';
 import { CauseError } from '../../daemons/cause.ts';
 import { readServiceFile } from '../../daemons/cluster/home.ts';
 import { needsCredentials, readKuboConfig } from '../../daemons/kubo/kubo-config.ts';
+import { networkOf } from '../../daemons/kubo/kubo-network.ts';
 import { firstUrl } from '../../daemons/listen-address.ts';
 import { findProcesses } from '../../daemons/proc.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
@@ -26,6 +27,8 @@ export interface Install {
   /** The daemon's API address according to its files or environment, or null. */
   readonly url: string | null;
   readonly needsAuth: boolean;
+  /** Of a kubo whose repo can be read: it is on the public network. */
+  readonly isPublic?: boolean;
 }
 
 type Env = Readonly<Record<string, string | undefined>>;
@@ -151,7 +154,10 @@ async function unitsOf(type: DaemonType, { unitFolders, home }: SearchPaths): Pr
   return found;
 }
 
-async function apiIn(type: DaemonType, folder: string | null) {
+async function apiIn(
+  type: DaemonType,
+  folder: string | null,
+): Promise<Pick<Install, 'url' | 'needsAuth' | 'isPublic'>> {
   const none = { url: null, needsAuth: false };
   if (folder === null || type === 'ipfs_cluster_follow') return none;
   if (type === 'lotus') return { ...none, url: firstUrl(await textIn(join(folder, 'api'))) };
@@ -161,7 +167,9 @@ async function apiIn(type: DaemonType, folder: string | null) {
   }
   const config = await orNull(() => readKuboConfig(folder));
   if (config === null) return none;
-  return { url: firstUrl(config.Addresses.API), needsAuth: needsCredentials(config) };
+  const isPublic = networkOf(config, existsSync(join(folder, 'swarm.key'))) === 'public';
+  const url = firstUrl(config.Addresses.API);
+  return { url, needsAuth: needsCredentials(config), ...(isPublic && { isPublic }) };
 }
 
 /** Returns one install for each folder of each type, this user's own first. */
@@ -179,13 +187,13 @@ export async function findInstalls(places: SearchPaths): Promise<Install[]> {
     const folders = new Set([...(own === null ? [] : [own]), ...runners.map((one) => one.folder)]);
     for (const folder of folders) {
       const its = runners.filter((runner) => runner.folder === folder);
-      const { url, needsAuth } = await apiIn(type, folder);
+      const { url, ...api } = await apiIn(type, folder);
       const moved = type.startsWith('ipfs_cluster_')
         ? firstUrl(its.flatMap(({ env }) => env[restVariable]?.split(',') ?? []))
         : null;
       const processes = its.flatMap((runner) => runner.processes);
       const units = its.flatMap((runner) => runner.units);
-      installs.push({ type, folder, processes, units, url: moved ?? url, needsAuth });
+      installs.push({ type, folder, processes, units, url: moved ?? url, ...api });
     }
   }
   return installs;
@@ -220,7 +228,12 @@ function proposeOne(install: Install): { options: object; notes: string[] } {
   return { options: { mode: 'external', url, ...auth }, notes };
 }
 
+const consentNote =
+  'network: public consents that anybody can fetch what this kubo stores, including all copies ' +
+  'that the cluster puts there. Without that line it gets none';
+
 export function proposalOf(installs: readonly Install[]) {
+  const { engine, why } = engineFor(installs);
   const daemons: Record<string, unknown> = {};
   const notes: string[] = [];
   for (const install of installs) {
@@ -230,10 +243,11 @@ export function proposalOf(installs: readonly Install[]) {
       continue;
     }
     const proposed = proposeOne(install);
-    daemons[type] = proposed.options;
+    const needsConsent = install.isPublic === true && engine !== 'embedded';
+    daemons[type] = { ...proposed.options, ...(needsConsent && { network: 'public' }) };
+    if (needsConsent) proposed.notes.push(consentNote);
     notes.push(...proposed.notes.map((note) => `${type}: ${note}`));
   }
-  const { engine, why } = engineFor(installs);
   const content = engine === 'embedded' ? {} : { content: { engine } };
   if (engine !== 'embedded') notes.unshift(`content.engine ${engine}: ${why}`);
   const yaml = installs.length === 0 ? '' : stringify({ ...content, daemons });

@@ -60,12 +60,9 @@ type UsualPort = readonly [
 export const usualPorts: readonly UsualPort[] = [
   [9099, 'agent', 'httpPort'],
   [4101, 'agent', 'meshPort'],
-  [5001, 'ipfs', 'daemons.ipfs.ports.rpc'],
-  [8080, 'ipfs', 'daemons.ipfs.ports.gateway'],
   [4001, 'ipfs', 'daemons.ipfs.ports.swarm'],
   [4001, 'ipfs', 'daemons.ipfs.ports.swarm', 'udp'],
   [9094, 'ipfs_cluster_service', 'daemons.ipfs_cluster_service.ports.api'],
-  [9095, 'ipfs_cluster_service', 'daemons.ipfs_cluster_service.ports.proxy'],
   [9096, 'ipfs_cluster_service', 'daemons.ipfs_cluster_service.ports.cluster'],
   [9097, 'ipfs_cluster_follow', 'daemons.ipfs_cluster_follow.ports.api'],
   [1234, 'lotus', 'daemons.lotus.ports.rpc'],

@@ -40,6 +40,7 @@ import {
   ownSettings,
   queueSettings,
   removeStaleSocket,
+  restSettings,
 } from './home.ts';
 import { isAgentsHome } from './ownership.ts';
 import { watchPeerPins } from './peer-pins.ts';
@@ -200,6 +201,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(context.ports.api ?? 0),
         [kuboSetting]: kuboMultiaddr(context),
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
+        ...(await restSettings(context)),
         ...env,
         ...ownSettings(context),
       },
@@ -298,6 +300,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     binaries: ['ipfs-cluster-follow'],
     needs: ['ipfs'],
     ports: { api: 9097, cluster: 9196 },
+    closedPorts: ({ options }) => (options.auth === 'none' ? null : []),
     api: 'api',
     checkMsMax: 5000,
     // The follower's answers depend on kubo, so a hung kubo must be detected first.

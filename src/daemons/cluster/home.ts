@@ -14,7 +14,8 @@ import { managedEndpoint } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { Endpoint } from '../daemon-client.ts';
 import { withheldNotes } from '../environment.ts';
-import { firstUrl } from '../listen-address.ts';
+import { firstUrl, socketOf } from '../listen-address.ts';
+import { credentialsFileIn, ensureCredentials } from '../private-access.ts';
 import { madeByAgent, makeHome } from '../repo-init.ts';
 import { roomBytesMin } from '../start-conditions.ts';
 import type { Cause } from '../supervise/api.ts';
@@ -45,7 +46,7 @@ const factorsSchema = z.object({ min: z.int(), max: z.int() });
 const serviceSchema = z.looseObject({
   cluster: section,
   consensus: section,
-  api: z.looseObject({ restapi: section }).nullish(),
+  api: z.looseObject({ restapi: section, pinsvcapi: section }).nullish(),
 });
 
 /** What a folder's `service.json` says about consensus, factors and the API; null: it has none. */
@@ -61,6 +62,7 @@ export function readServiceFile(folder: string) {
       factors: factorsSchema.safeParse({ min, max }).data,
       isRaft: consensus?.raft != null,
       needsPassword: rest.basic_auth_credentials != null,
+      pinningNeedsPassword: api?.pinsvcapi?.basic_auth_credentials != null,
       url: url !== null && rest.ssl_cert_file ? url.replace('http:', 'https:') : url,
     };
   } catch (cause) {
@@ -110,6 +112,8 @@ export async function checkRoom(folder: string): Promise<void> {
 export function kuboMultiaddr({ endpointOf }: DaemonContext): string {
   const kubo = endpointOf('ipfs');
   if (kubo === null) throw new CauseError('bad-config', 'ipfs-cluster needs kubo: daemons.ipfs');
+  const socket = socketOf(kubo.url);
+  if (socket !== null && kubo.authorization === null) return `/unix${socket}`;
   const { hostname, port, protocol } = new URL(kubo.url);
   if (protocol !== 'http:' || kubo.authorization !== null)
     throw new CauseError(
@@ -164,8 +168,18 @@ export const ignoredSettings = ({ options }: Pick<DaemonContext, 'options'>): st
   ...unknownSettings(options),
 ];
 
-export const apiOf = ({ ports, options }: DaemonContext): Endpoint =>
-  managedEndpoint(`http://127.0.0.1:${ports.api}`, options);
+const restCredentials = 'CLUSTER_RESTAPI_BASICAUTHCREDENTIALS';
+
+/** The setting that closes the REST API, unless the user has decided on its credentials. */
+export async function restSettings(context: DaemonContext): Promise<Record<string, string>> {
+  const { folder, options } = context;
+  return options.auth === undefined ? { [restCredentials]: await ensureCredentials(folder) } : {};
+}
+
+export function apiOf({ ports, options, folder }: DaemonContext): Endpoint {
+  const { auth = { type: 'basic', file: credentialsFileIn(folder) } } = options;
+  return managedEndpoint(`http://127.0.0.1:${ports.api}`, { auth });
+}
 
 /** Removes a socket that nobody listens on any more; one that answers is left alone. */
 export async function removeStaleSocket(path: string): Promise<void> {

@@ -5,8 +5,8 @@
 import type { OutputLog } from '../output-log.ts';
 
 const linesMax = 4000;
-/** The peer logs no pin that kubo already had. */
-const changePattern = /\bIPFS (Pin|Unpin) request succeeded: ?(\w+)/;
+/** The peer logs no pin that kubo already had. An update names the old pin, then the new one. */
+const changePattern = /\bIPFS (Pin|Unpin)(?: Update)? request succeeded(?:: ?|\. \S+ -> )(\w+)/;
 
 export interface KuboChange {
   readonly isUnpin: boolean;

@@ -44,7 +44,7 @@ export async function checkServiceHome(
       `${folder} belongs to another ipfs-cluster, so the agent leaves it alone. ${watch}. ` +
         `With ${at}.takeOver: true it leaves that cluster and brings its pins into the agents'`,
     );
-  if (file?.needsPassword && options.auth === undefined)
+  if (file?.needsPassword && typeof options.auth !== 'object')
     throw new CauseError(
       'bad-config',
       `${folder} has basic_auth_credentials: set ${at}.auth to a file with user:password`,

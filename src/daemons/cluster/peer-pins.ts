@@ -11,6 +11,7 @@ import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.t
 import { findKuboPin } from '../kubo/kubo-pins.ts';
 import { wantedBlocks } from '../kubo/kubo-rpc.ts';
 import { restAfterListing } from '../listing-pace.ts';
+import { createAbandonWatch } from './abandoned-pins.ts';
 import { createPinProbe } from './pin-probe.ts';
 import { createStallWatch } from './pin-stalls.ts';
 import { askId, type ClusterId, countsOf, lost, ownPins, ownQueue, ownState } from './rest.ts';
@@ -120,6 +121,7 @@ function restMsAfter(listing: Listing, before: Listing | null): Ms {
 /** `kubo` returns the endpoint of this node's kubo, or null if the agent knows none. */
 export function watchPeerPins(kubo: () => Endpoint | null = () => null): PeerPinsWatch {
   const stalledOf = createStallWatch();
+  const abandonedOf = createAbandonWatch(kubo);
   const whole = createPinProbe(listWhole, restMsAfter);
   let last: Queue | null = null;
   let finishedUnpins = new Set<string>();
@@ -157,7 +159,11 @@ export function watchPeerPins(kubo: () => Endpoint | null = () => null): PeerPin
     const wanted = pinning.length === 0 ? [] : await wantedInKubo();
     const stalled = stalledOf({ pinning, wanted }, performance.now());
     const failed = counts.filter(([state]) => state.includes('error'));
-    const problems = [...stalledProblems(stalled, counts), ...failedProblems(states, failed)];
+    const problems = [
+      ...stalledProblems(stalled, counts),
+      ...failedProblems(states, failed),
+      ...(await abandonedOf(pinning)),
+    ];
     if (!isDeepStrictEqual([counts, pinning], [last?.counts, last?.pinning])) whole.hurry();
     last = { counts, pinning, problems };
     return last;

@@ -4,13 +4,15 @@
  * environment at every start, so a restart applies any change. Its pinning API is moved off the
  * follower's port.
  */
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listenAddresses } from '../../base/tcp-address.ts';
 import { plural } from '../../base/words.ts';
-import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
+import type { DaemonAdapter, DaemonContext, DaemonHome, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient, Endpoint } from '../daemon-client.ts';
+import { ensureCredentials, socketPathOf, unusedPorts } from '../private-access.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
@@ -25,7 +27,9 @@ import {
   makeServiceHome,
   ownSettings,
   queueSettings,
+  readServiceFile,
   removeStaleSocket,
+  restSettings,
 } from './home.ts';
 import { checkServiceHome } from './ownership.ts';
 import { watchPeerPins } from './peer-pins.ts';
@@ -40,6 +44,25 @@ export interface ClusterServiceDeps {
 }
 
 const socketIn = (folder: string): string => join(folder, 'api-socket');
+
+const closedPorts = ({ options }: DaemonHome): string[] | null =>
+  options.auth === 'none' ? null : ['proxy'];
+
+/** The proxy takes no credentials, and only a file can turn it off. So it gets a closed socket. */
+async function apiSettings(context: DaemonContext): Promise<Record<string, string>> {
+  const { folder, runFolder, ports } = context;
+  if (closedPorts(context) === null)
+    return { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: loopback(ports.proxy ?? 0) };
+  const socket = socketPathOf(runFolder, 'proxy.sock');
+  await rm(socket, { force: true });
+  return {
+    CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/unix${socket}`,
+    ...(await restSettings(context)),
+    ...(!readServiceFile(folder)?.pinningNeedsPassword && {
+      CLUSTER_PINSVCAPI_BASICAUTHCREDENTIALS: await ensureCredentials(folder),
+    }),
+  };
+}
 
 export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAdapter {
   const { federation, swarmHost } = deps;
@@ -78,11 +101,11 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         CLUSTER_CRDT_REBROADCASTINTERVAL: rebroadcast,
         CLUSTER_CRDT_TRUSTEDPEERS: trustedPeers(view).join(','),
         CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(ports.api ?? 0),
-        CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: loopback(ports.proxy ?? 0),
         CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: loopback(ports.pinning ?? 0),
         [kuboSetting]: kubo,
         CLUSTER_IPFSPROXY_NODEMULTIADDRESS: kubo,
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
+        ...(await apiSettings(context)),
         ...queueSettings(context),
         ...ownSettings(context),
       },
@@ -131,13 +154,14 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     binaries: ['ipfs-cluster-service'],
     needs: ['ipfs'],
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },
+    closedPorts,
     api: 'api',
     checkMsMax: 5000,
     // The service's answers depend on kubo, so a hung kubo must be detected first.
     timeouts: { silentMs: 15_000 },
     matches: isServiceCommand,
     prepare,
-    ignoredSettings,
+    ignoredSettings: (home) => [...ignoredSettings(home), ...unusedPorts(home, closedPorts(home))],
     endpoint: apiOf,
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) => {

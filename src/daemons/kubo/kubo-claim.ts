@@ -16,12 +16,16 @@ export interface Claim {
   isMember(name: string): boolean;
 }
 
-/** Claims the kubo unless another member has. Returns the name of the node that has it. */
+/**
+ * Claims the kubo unless another member has. Returns the name of the node that has it, or null if
+ * none has and `mayClaim` is false.
+ */
 export async function claimKubo(
   client: DaemonClient,
   { clusterId, node, isMember }: Claim,
   signal: AbortSignal,
-): Promise<string> {
+  mayClaim = true,
+): Promise<string | null> {
   const folder = `/.bellwether/${clusterId}`;
   const change = (name: string, of: string, flag: string) =>
     client.bytes({ ...rpc(name, signal), query: { arg: `${folder}/${of}`, [flag]: true } });
@@ -39,6 +43,7 @@ export async function claimKubo(
 
   let names = await claimants();
   if (names.length === 0) {
+    if (!mayClaim) return null;
     await change('files/mkdir', node, 'parents');
     names = await claimants();
   }

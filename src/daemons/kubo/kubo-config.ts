@@ -19,7 +19,8 @@ import { networkInterfaces } from '../../system/network-interfaces.ts';
 import type { Role } from '../../wire/member.ts';
 import type { DaemonContext, DaemonHome } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import { addressList, firstPort } from '../listen-address.ts';
+import { addressList, firstPort, firstSocketUrl } from '../listen-address.ts';
+import { socketPathOf } from '../private-access.ts';
 import { madeByAgent, makeHome } from '../repo-init.ts';
 import {
   applied,
@@ -172,6 +173,14 @@ const listeners = { rpc: 'API', gateway: 'Gateway', swarm: 'Swarm' } as const;
 const isAgentsRepo = ({ folder, inDataFolder }: DaemonHome): boolean =>
   inDataFolder === true || existsSync(join(folder, madeByAgent));
 
+/** kubo's RPC needs a port only for the credentials that a user has given it. */
+export function closedPorts(home: DaemonHome): string[] | null {
+  const { auth } = home.options;
+  const isNew = !['config', 'datastore_spec'].some((name) => existsSync(join(home.folder, name)));
+  if (auth === 'none' || !(isNew || isAgentsRepo(home))) return null;
+  return auth === undefined ? ['rpc', 'gateway'] : ['gateway'];
+}
+
 /** The ports in an operator's repo, except those that `ports` overrides. */
 export function keptPorts(home: DaemonHome): Record<string, number> {
   const config = isAgentsRepo(home) ? null : readKuboConfig(home.folder);
@@ -192,7 +201,7 @@ function listenSetting(
   const path = `Addresses.${listeners[name]}`;
   const there = valueAt(current, path);
   const loopback = { [path]: `/ip4/127.0.0.1/tcp/${ports[name]}` };
-  if (isAgents) return loopback;
+  if (isAgents) return options.auth === 'none' ? loopback : { [path]: null };
   if (options.ports?.[name] === undefined) return there === undefined ? {} : { [path]: there };
   if (firstPort(there) === null) return loopback;
   const moved = withSwarmPort(addressList(there), ports[name] ?? 0);
@@ -212,6 +221,8 @@ export function wantedConfig(
     readonly isStore?: boolean;
     /** The address filters that a user has added since the repo became local. */
     readonly filters?: string[];
+    /** The path of the socket for the RPC of a repo of the agent's. */
+    readonly socket: () => string;
   },
 ): JsonObject {
   const { options, ports } = context;
@@ -222,7 +233,7 @@ export function wantedConfig(
   const movesSwarm = isAgents || options.ports?.swarm !== undefined;
   const addresses = movesSwarm ? withSwarmPort(listed, swarm) : listed;
   const overTcp = addresses.filter(isOverTcp);
-  const next = applied(current, [
+  const open = applied(current, [
     how.ours ? { ...roleSettings(how.role), ...neighbourSettings(current), ...checkSettings } : {},
     how.ours && how.diskBytes > 0 && !options.storageMax
       ? diskSettings(how.diskBytes, isStore)
@@ -244,6 +255,10 @@ export function wantedConfig(
     ),
     listenSetting('rpc', current, context, isAgents),
   ]);
+  const hasPort = options.auth !== undefined && needsCredentials(open);
+  const api = (): string => (hasPort ? `/ip4/127.0.0.1/tcp/${ports.rpc}` : `/unix${how.socket()}`);
+  const isClosed = isAgents && options.auth !== 'none';
+  const next = isClosed ? applied(open, [{ 'Addresses.API': api() }]) : open;
   // Without Datastore.Spec kubo cannot open the repo again, even to replace the configuration.
   const spec = isObject(next.Datastore) ? next.Datastore.Spec : undefined;
   if (current.Datastore.Spec && !(isObject(spec) && Object.keys(spec).length > 0))
@@ -311,12 +326,13 @@ async function migrate(context: DaemonContext, ours: boolean): Promise<void> {
 
 /** Throws `bad-config` if the agent could not probe a kubo with this configuration. */
 function checkReachable(config: JsonObject, { folder, options }: DaemonContext): void {
-  if (firstPort(valueAt(config, 'Addresses.API')) === null)
+  const api = valueAt(config, 'Addresses.API');
+  if (firstPort(api) === null && firstSocketUrl(api) === null)
     throw new CauseError(
       'bad-config',
       `${folder} has no fixed TCP port in Addresses.API. Set daemons.ipfs.ports.rpc to give it one`,
     );
-  if (needsCredentials(config) && options.auth === undefined)
+  if (needsCredentials(config) && typeof options.auth !== 'object')
     throw new CauseError(
       'bad-config',
       `${folder} has API.Authorizations: set daemons.ipfs.auth to a file with one of its secrets`,
@@ -399,7 +415,14 @@ export async function prepareRepo(
   const original = readKuboConfig(folder, beforeNetwork);
   const base = applied(plain, original ? [undoSettings(plain, original)] : []) as KuboConfig;
   const filters = addedFilters(plain) ?? [];
-  const next = wantedConfig(base, context, { role, ours, isStore, filters, diskBytes: totalBytes });
+  const socket = (): string => {
+    const path = socketPathOf(context.runFolder, 'rpc.sock');
+    // A killed kubo leaves it behind. The caller has checked that none has the repo's lock.
+    rmSync(path, { force: true });
+    return path;
+  };
+  const how = { role, ours, isStore, filters, socket, diskBytes: totalBytes };
+  const next = wantedConfig(base, context, how);
   checkReachable(next, context);
   const replaced = replacedBy(options, base);
   if (!isDeepStrictEqual(next, current)) {

@@ -110,6 +110,13 @@ export async function takeStock(
 export const showConfig = (client: DaemonClient, signal: AbortSignal) =>
   optional(client.json(configSchema, rpc('config/show', signal)), signal);
 
+/** The addresses of its swarm's listeners; none if it runs offline, or does not tell. */
+export async function listenAddressesOf(client: DaemonClient, signal: AbortSignal) {
+  const schema = z.object({ Strings: z.array(z.string()).nullable() });
+  const answer = await optional(client.json(schema, rpc('swarm/addrs/listen', signal)), signal);
+  return answer?.Strings ?? [];
+}
+
 export async function connectedPeers(client: DaemonClient, signal: AbortSignal) {
   const { Peers } = await client.json(peersSchema, rpc('swarm/peers', signal));
   return new Set(Peers?.map(({ Peer }) => Peer));

@@ -106,7 +106,7 @@ const isEmpty = (value: Json | undefined): boolean =>
 export const overriddenSettings = ({ settings = {} }: DaemonOptions): string[] =>
   valueIn(applied({}, [settings]), ['Addresses', 'API']) === undefined
     ? []
-    : ['the setting Addresses.API has no effect; use daemons.ipfs.ports.rpc'];
+    : ['the setting Addresses.API has no effect; use daemons.ipfs.ports.rpc and auth: none'];
 
 /** `config` is what kubo has stored. It drops the names that it does not know. */
 export function ignoredSettings({ options, folder }: DaemonHome, config: JsonObject): string[] {

@@ -23,15 +23,23 @@ import {
 import { managedEndpoint, refusalFinding } from '../authorization.ts';
 import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { firstUrl } from '../listen-address.ts';
+import { firstSocketUrl, firstUrl, socketOf } from '../listen-address.ts';
 import { restAfterListing } from '../listing-pace.ts';
 import { isHeld } from '../lock-file.ts';
+import { unusedPorts } from '../private-access.ts';
 import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
 import type { Timings } from '../timings.ts';
 import { keptConfinement, keyNoteName } from './confinement.ts';
-import { keptPorts, lacksHashOnRead, prepareRepo, readKuboConfig } from './kubo-config.ts';
+import { externalNetworkOf } from './external-network.ts';
+import {
+  closedPorts,
+  keptPorts,
+  lacksHashOnRead,
+  prepareRepo,
+  readKuboConfig,
+} from './kubo-config.ts';
 import { isOnThisMachine, type KuboNetwork, networkOf } from './kubo-network.ts';
 import { damageIn, mendConfig } from './kubo-repair.ts';
 import {
@@ -40,13 +48,13 @@ import {
   type KuboStock,
   probeKubo,
   repoStat,
-  showConfig,
   takeStock,
 } from './kubo-rpc.ts';
 import { ignoredSettings } from './kubo-settings.ts';
 import { createKuboWrites, type KuboWrites } from './kubo-writes.ts';
 
 const trafficEveryMs = 3000;
+const networkEveryMs = 15_000;
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
 /** The pause after a count is at least this multiple of its duration. */
@@ -63,8 +71,6 @@ const knownTexts: readonly (readonly [RegExp, Cause])[] = [
 
 interface Counted extends KuboStock {
   readonly atMs: number;
-  /** Only of an external kubo. */
-  readonly network: KuboNetwork | null;
 }
 
 /** An empty file, which older versions could leave after a power cut, counts as absent. */
@@ -137,17 +143,6 @@ async function countOrKeep(client: DaemonClient, last: Counted | null, signal: A
   return { ...(await takeStock(client, signal)), atMs };
 }
 
-async function count(
-  client: DaemonClient,
-  isExternal: boolean,
-  last: Counted | null,
-  signal: AbortSignal,
-) {
-  const config = isExternal ? await showConfig(client, signal) : null;
-  const stock = await countOrKeep(client, last, signal);
-  return { ...stock, network: config && networkOf(config, null) };
-}
-
 /** Counts the pins and size of one repo in the background of the probes. */
 function createStock() {
   let stock: Counted | null = null;
@@ -160,13 +155,11 @@ function createStock() {
     retry: (): void => {
       if (error !== null) [error, nextMs] = [null, 0];
     },
-    countAside: (client: DaemonClient, isExternal: boolean): void => {
+    countAside: (client: DaemonClient): void => {
       if (counting || performance.now() < nextMs) return;
       counting = true;
       const begunMs = performance.now();
-      withDeadline(stockMsMax, 'counting the repo', (signal) =>
-        count(client, isExternal, stock, signal),
-      )
+      withDeadline(stockMsMax, 'counting the repo', (signal) => countOrKeep(client, stock, signal))
         .then(
           (counted) => {
             stock = counted;
@@ -198,13 +191,14 @@ function readRepo({ folder, options }: DaemonContext) {
     readsUnchecked: isAgents && config !== null && lacksHashOnRead(config, options),
     datastore:
       ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => spec.includes(kind)) ?? null,
-    api: firstUrl(config?.Addresses.API),
+    api: firstUrl(config?.Addresses.API) ?? firstSocketUrl(config?.Addresses.API),
     gateway: firstUrl(config?.Addresses.Gateway),
     network: config && networkOf(config, hasKey),
     /** Where it is once it has a peer on another machine. */
     outerNetwork: hasKey ? 'private' : 'public',
     isLocal: network === 'local',
-    isPrivate: privateNetwork === true,
+    // One that has outlived an agent of release 0.7 gets its key at its next start.
+    isPrivate: privateNetwork === true && (hasKey || existsSync(join(folder, keyNoteName))),
   };
 }
 
@@ -286,6 +280,16 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
   /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
   let traffic: { context: DaemonContext; probe: KuboProbe; dueMs: number } | null = null;
+  let external: { network: KuboNetwork | null; dueMs: number } | null = null;
+
+  /** The first probe has it, so that no copy goes to a kubo before its network is known. */
+  async function networkOfExternal(client: DaemonClient, signal: AbortSignal) {
+    if (external === null || performance.now() >= external.dueMs) {
+      const network = await externalNetworkOf(client, signal);
+      external = { network, dueMs: performance.now() + networkEveryMs };
+    }
+    return external.network;
+  }
 
   /** Once a managed kubo has peers, they and its counters are read only every few seconds. */
   async function ask(
@@ -309,10 +313,11 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
 
   /** An operator's repo may bind the API to another address than loopback. */
   function apiUrl(context: DaemonContext): string {
-    const usual = `http://127.0.0.1:${context.ports.rpc}`;
+    const { rpc } = context.ports;
+    const usual = `http://127.0.0.1:${rpc ?? 0}`;
     try {
-      const url = knownOf(context)?.api;
-      return url?.endsWith(`:${context.ports.rpc}`) ? url : usual;
+      const url = knownOf(context)?.api ?? usual;
+      return rpc === undefined || socketOf(url) !== null || url.endsWith(`:${rpc}`) ? url : usual;
     } catch {
       // The probe reports the unreadable configuration.
       return usual;
@@ -345,6 +350,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
     const probe = await ask(client, signal, context).catch((thrown: unknown) => {
       // This is how the restart of an external kubo shows.
       if (errorText(thrown).includes('ECONNREFUSED')) kuboWrites.note(null);
+      external = null;
       throw thrown;
     });
     // A restart between two probes shows only in the counters.
@@ -353,16 +359,17 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
     const own = knownOf(context);
     if (own !== null && own.peerId !== probe.peerId)
       throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
-    stock.countAside(client, context === null);
+    stock.countAside(client);
     const outside = own?.isLocal
       ? probe.peerAddresses.find((one) => !isOnThisMachine(one))
       : undefined;
-    const network = outside === undefined ? own?.network : own?.outerNetwork;
+    const ownNetwork = outside === undefined ? own?.network : own?.outerNetwork;
+    const network = own === null ? await networkOfExternal(client, signal) : ownNetwork;
     const callMs = deps.kuboCalls?.typicalMs() ?? null;
     const found = findingOf(probe, stock.now(), {
       api_address: client.url,
       gateway_address: own?.gateway ?? null,
-      network: network ?? stock.now().stock?.network ?? null,
+      network: network ?? null,
       datastore_type: own?.datastore ?? null,
       agents_repo: own?.isAgents ?? false,
       config_profile: context === null ? null : 'server',
@@ -386,6 +393,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
     needs: [],
     ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
     keptPorts,
+    closedPorts,
     udpPorts: ['swarm'],
     api: 'rpc',
     checkMsMax: 3000,
@@ -421,7 +429,10 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
         },
       };
     },
-    ignoredSettings: (home) => ignoredSettings(home, readKuboConfig(home.folder) ?? {}),
+    ignoredSettings: (home) => [
+      ...ignoredSettings(home, readKuboConfig(home.folder) ?? {}),
+      ...unusedPorts(home, closedPorts(home)),
+    ],
     endpoint: (context) => managedEndpoint(apiUrl(context), context.options),
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) =>

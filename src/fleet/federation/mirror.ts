@@ -162,8 +162,9 @@ export function createMirror(deps: MirrorDeps): Mirror {
   });
 
   function clientFor(endpoint: Endpoint): DaemonClient {
-    const { url } = endpoint;
-    if (service?.url === url) return service.client;
+    const { url, authorization } = endpoint;
+    if (service?.url === url && service.client.authorization === authorization)
+      return service.client;
     service?.client
       .close()
       .catch((error: unknown) => deps.onFailure('closing the client of the service', error));

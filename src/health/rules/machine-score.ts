@@ -45,7 +45,9 @@ function loopFindings(loops: readonly FailingLoop[]): Finding[] {
   const [first] = loops;
   if (first === undefined) return [];
   const names = listOf(loops.map(({ name }) => name));
-  const detail = `the background work ${names} keeps failing: ${first.lastError?.detail}`;
+  // With its `@`, a name is hidden from a reader without a token.
+  const cause = first.lastError?.detail.replace(/\bname (?=[a-z0-9-]+ (is|has|does) )/g, '@');
+  const detail = `the background work ${names} keeps failing: ${cause}`;
   return [{ code: 'loop-failing', detail }];
 }
 

@@ -40,6 +40,9 @@ export const deductions = {
   'turn-overdue': 0,
   'previous-key': 0,
   'unknown-peer': 0,
+  'unmanaged-peer': 0,
+  'kubo-public': 0,
+  'kubo-private': 0,
   // machine
   'disk-full': 80,
   'disk-low': 20,

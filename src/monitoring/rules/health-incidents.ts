@@ -1,5 +1,6 @@
 /** The incidents that come from the members' health records. */
 import type { Severity } from '../../wire/alert-rules.ts';
+import { consentLine } from '../../wording/daemon-text.ts';
 import { recoveryLink, run } from './incident-text.ts';
 import { type Incident, isDown, type Situation } from './situation.ts';
 
@@ -50,7 +51,9 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     'handshakes-fail',
     {
       severity: 'critical',
-      advice: 'If its network.key differs from that of the other members, copy theirs and restart.',
+      advice:
+        'If its network.key differs from that of the other members, copy theirs and restart, ' +
+        'unless it was removed: the others then have a new key.',
     },
   ],
   [
@@ -98,6 +101,24 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
   [
     'announcements-overdue',
     { severity: 'warning', advice: `Run ${run('public')} on that node to see which.` },
+  ],
+  [
+    'kubo-public',
+    {
+      severity: 'critical',
+      advice:
+        'If it has copies, it goes on storing; otherwise it gets none. Give it a swarm.key, or ' +
+        `consent with \`${consentLine}\` and restart the agent.`,
+    },
+  ],
+  [
+    'kubo-private',
+    {
+      severity: 'warning',
+      advice:
+        "Use the agent's own client of that network (docs/ipfs-network.md), or set " +
+        '`daemons.ipfs.privateNetwork`: true accepts this, and false publishes all copies in kubo.',
+    },
   ],
   [
     'kubo-collecting',

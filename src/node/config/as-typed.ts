@@ -85,9 +85,10 @@ export function asTyped(schema: Schema, key: string, given: Given, expand: Expan
   const { value, source } = given;
   const types = [schema, ...(schema.anyOf ?? [])].flatMap(({ type }) => type ?? []);
   const [type, ...others] = types.filter((each) => each !== 'null');
-  if (others.length > 0) return value;
-  if (type === 'object' && isSection(value))
+  // A section may have a word in its place, such as `auth: none`.
+  if (type === 'object' && isSection(value) && others.every((other) => other === 'string'))
     return sectionOf(schema.anyOf?.[0] ?? schema, given, expand);
+  if (others.length > 0) return value;
   if (type === 'array' && isSection(schema.items)) {
     const items = schema.items as Schema;
     const list = typeof value === 'string' ? { value: listOf(value), source: undefined } : given;

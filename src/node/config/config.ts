@@ -105,7 +105,7 @@ function defaults(): Record<string, unknown> {
     httpPort: 9099,
     httpHosts: [],
     openProbes: false,
-    readToken: 'auto',
+    readToken: 'content',
     consistency: 'linearizable',
     http: {},
     meshHost: anyHost,

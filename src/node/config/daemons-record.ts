@@ -21,6 +21,8 @@ const recordSchema = z.object({
     network: z.literal('local').optional(),
     privateNetwork: z.literal(true).optional(),
   }),
+  /** kubo was on the public network, and no line of the configuration has made it private. */
+  wasPublic: z.literal(true).optional(),
 });
 export type DaemonsRecord = z.infer<typeof recordSchema>;
 

@@ -65,6 +65,14 @@ export function runsFederation({ ipfs_cluster_service, ipfs_cluster_follow }: Da
   );
 }
 
+/** Whether the node's kubo gets the cluster's content: as copies, or as mirrored pins. */
+export const putsContentInKubo = (node: {
+  readonly data: string;
+  readonly content: { readonly engine: EngineName };
+  readonly daemons: DaemonsOptions;
+}): boolean =>
+  node.content.engine !== 'embedded' || hasCopiesInKubo(node.data) || runsFederation(node.daemons);
+
 /** One sentence for each daemon that does not fit the engine. */
 export function engineIssues(engine: EngineName, daemons: DaemonsOptions): string[] {
   const at = `content.engine ${engine}`;

@@ -113,7 +113,7 @@ const contentSchema = z.strictObject({
 const pemFile = z.string('must be the path of a PEM file').min(1);
 
 /** `auto`: those that show a proxy. `beyond-loopback`: none. */
-const readTokenSchema = z.enum(['auto', 'always', 'beyond-loopback']);
+const readTokenSchema = z.enum(['content', 'auto', 'always', 'beyond-loopback']);
 export type ReadToken = z.infer<typeof readTokenSchema>;
 
 const httpSchema = z.strictObject({

@@ -18,7 +18,7 @@ const descriptions: Readonly<Record<string, string>> = {
   httpPort: 'Port of the HTTP API',
   httpHosts: 'Extra names allowed in the Host header',
   openProbes: 'Probes and metrics need no token',
-  readToken: 'Which reads need a token: auto, always or beyond-loopback',
+  readToken: 'Which reads need a token: content, auto, always or beyond-loopback',
   consistency: 'With local, reads need no leader and may be old',
   'http.tls': 'TLS for the HTTP and MCP ports',
   'http.tls.certFile': 'TLS certificate of the HTTP and MCP ports, with its chain',

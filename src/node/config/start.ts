@@ -1,6 +1,6 @@
 /** What a start inherits from the last one, what it says about that, and what it passes on. */
 import { type DaemonsRecord, daemonsRecordFile, recordedSection } from './daemons-record.ts';
-import { confiningOnly, inheritedConfinement } from './kubo-confinement.ts';
+import { confiningOnly, inheritedConfinement, leavesPublicNetwork } from './kubo-confinement.ts';
 import type { Config } from './schema.ts';
 
 export interface AgentStart {
@@ -30,8 +30,7 @@ function recordNotices({ data, content }: Config, { last, hasFile }: Inheritance
 
 export function startOf(given: Config, inheritance: Inheritance): AgentStart {
   const { last, section } = inheritance;
-  const store = { data: given.data, engine: given.content.engine };
-  const kept = inheritedConfinement(store, given.daemons.ipfs ?? {}, last);
+  const kept = inheritedConfinement(given, last);
   const ipfs = { ...given.daemons.ipfs, ...kept };
   const managesKubo = ipfs.mode === 'managed';
   const notices = recordNotices(given, inheritance);
@@ -46,6 +45,7 @@ export function startOf(given: Config, inheritance: Inheritance): AgentStart {
       daemons: recordedSection(section),
       managesKubo,
       confinement: confiningOnly({ ...last?.confinement, ...ipfs }),
+      ...(leavesPublicNetwork(given, kept, last) && { wasPublic: true }),
     },
     notices,
   };

@@ -15,7 +15,7 @@ const made = {
 };
 const current: KuboConfig = made;
 const ports = { rpc: 5002, gateway: 8081, swarm: 4005 };
-const inOurs = { role: 'worker', ours: true, diskBytes: 1 } as const;
+const inOurs = { role: 'worker', ours: true, diskBytes: 1, socket: () => '/run/rpc.sock' } as const;
 const inTheirs = { ...inOurs, ours: false };
 
 type Settings = NonNullable<DaemonOptions['settings']>;
@@ -94,10 +94,13 @@ test.each<Settings>([
   { 'Addresses.API': '/ip4/0.0.0.0/tcp/5001' },
   { 'Addresses.API': '/ip4/0.0.0.0/tcp/1', Addresses: { API: '/ip4/0.0.0.0/tcp/5001' } },
 ])('nobody moves the API away from loopback, where everybody could call it: %j', (settings) => {
-  for (const how of [inOurs, inTheirs]) {
-    const { Addresses } = wantedConfig(current, { options: { settings, ports }, ports }, how);
-    expect(Addresses).toMatchObject({ API: '/ip4/127.0.0.1/tcp/5002' });
-  }
+  const apiOf = (how: typeof inTheirs, auth?: 'none') =>
+    wantedConfig(current, { options: { settings, ports, auth }, ports }, how).Addresses;
+  const onLoopback = { API: '/ip4/127.0.0.1/tcp/5002' };
+  expect(apiOf(inTheirs)).toMatchObject(onLoopback);
+  expect(apiOf(inOurs, 'none')).toMatchObject({ ...onLoopback, Gateway: expect.any(String) });
+  expect(apiOf(inOurs)).toMatchObject({ API: '/unix/run/rpc.sock' });
+  expect(apiOf(inOurs)).not.toMatchObject({ Gateway: expect.anything() });
 });
 
 const Spec = { type: 'flatfs', path: 'blocks' };

@@ -17,6 +17,7 @@ test('a change is a new chance, or else a pending restart', async ({ onTestFinis
     options: () => ({}),
     next: async () => ({ options: edited, withheld: [] }),
     folder,
+    isClosed: () => false,
     binary: () => path,
     awaitedLock: () => null,
     onCauseGone,

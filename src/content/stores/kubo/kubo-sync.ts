@@ -7,6 +7,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { AgentError } from '../../../base/error.ts';
 import { isObject, type Json, valueAt } from '../../../daemons/kubo/json-paths.ts';
+import { httpBaseOf } from '../../../daemons/listen-address.ts';
 import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
 import { createMutex } from '../../../system/mutex.ts';
 import { networkInterfaces } from '../../../system/network-interfaces.ts';
@@ -19,7 +20,7 @@ function hasUnsyncedFlatfs(spec: Json): boolean {
 }
 
 function isOnThisMachine(url: string): boolean {
-  const host = bareHostOf(new URL(url));
+  const host = bareHostOf(new URL(httpBaseOf(url)));
   const own = Object.values(networkInterfaces()).flat();
   return isLoopback(host) || own.some((one) => one?.address === host);
 }

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type { DaemonClient } from '../../../daemons/daemon-client.ts';
 import { rpc } from '../../../daemons/kubo/kubo-rpc.ts';
+import { httpBaseOf } from '../../../daemons/listen-address.ts';
 import { writeDurably } from '../../../system/durable-file.ts';
 import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
@@ -41,7 +42,7 @@ export async function openRepoFiles(
   client: DaemonClient,
   { folder, signal }: { readonly folder: string | undefined; readonly signal: AbortSignal },
 ): Promise<RepoFiles | null> {
-  if (!isLoopback(bareHostOf(new URL(client.url)))) return null;
+  if (!isLoopback(bareHostOf(new URL(httpBaseOf(client.url))))) return null;
   try {
     const named = async (): Promise<string> =>
       (await client.json(systemSchema, rpc('diag/sys', signal))).environment.IPFS_PATH;

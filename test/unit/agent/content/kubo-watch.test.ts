@@ -7,18 +7,29 @@ import { refusalFinding } from '../../../../src/daemons/authorization.ts';
 import { serve } from '../../../http-server.ts';
 
 /** The link to a running kubo with this finding, and the calls that it got. */
-async function linkWith(finding: Partial<Finding>, isStore = true) {
+async function linkWith(
+  finding: Partial<Finding>,
+  isStore = true,
+  claimants = ['n1'],
+  options = {},
+) {
   const calls: string[] = [];
   const kubo = await serve(async ({ url = '' }, response) => {
     calls.push(url);
-    response.end('{"Entries":[{"Name":"n1"}]}');
+    if (url.includes('mkdir')) claimants.push('n1');
+    response.end(JSON.stringify({ Entries: claimants.map((Name) => ({ Name })) }));
   });
-  const view = { state: 'running', folder: '/repo', finding: { problems: [], ...finding } };
+  const view = {
+    state: 'running',
+    folder: '/repo',
+    finding: { problems: [], facts: {}, ...finding },
+  };
   const watch = createKuboWatch({
     daemon: {
       view: () => view as unknown as DaemonView,
       endpoint: () => ({ url: kubo.url, authorization: null, tls: null }),
     },
+    options,
     claim: isStore ? { clusterId: 'c', node: 'n1', isMember: () => true } : null,
     onChange: () => undefined,
     onFailure: (error) => expect.unreachable(String(error)),
@@ -39,6 +50,16 @@ test.each(['0.37.0', '0.9.1', '0.37.0-rc1'])('kubo %s is refused untouched', asy
 
 test.each(['0.38.0', '0.100.0', '1.0.0', 'custom'])('kubo %s is used', async (version) => {
   expect((await linkWith({ version })).link).toMatchObject({ state: 'up', folder: '/repo' });
+});
+
+test('a public kubo gets its first copy only with consent, and one that has copies goes on', async () => {
+  const finding = { version: '0.43.0', facts: { network: 'public' } };
+  const refused = await linkWith(finding, true, []);
+  const why = expect.stringContaining('`daemons.ipfs.network: public`');
+  expect(refused.link).toEqual({ state: 'down', why });
+  expect(refused.calls.join()).not.toContain('mkdir');
+  expect((await linkWith(finding, true, [], { network: 'public' })).link.state).toBe('up');
+  expect((await linkWith(finding)).link.state).toBe('up');
 });
 
 test('an old kubo is still a source of blocks', async () => {

@@ -74,7 +74,7 @@ test('idle folders are proposed as managed, except those of ipfs-cluster', async
   ]);
   const bare = installs.map((one) => ({ ...one, processes: [], units: [] }));
   expect(proposalOf(bare).daemons).toEqual({
-    ipfs: { mode: 'managed', folder: join(home, '.ipfs') },
+    ipfs: { mode: 'managed', folder: join(home, '.ipfs'), network: 'public' },
     ipfs_cluster_service: { mode: 'external', url: 'http://127.0.0.1:9194' },
     ipfs_cluster_follow: { mode: 'off' },
     lotus: { mode: 'managed', folder: join(home, '.lotus') },
@@ -94,7 +94,7 @@ test('what a unit starts stays theirs, and the proposal is a configuration that 
   ]);
   const { yaml, daemons } = proposalOf(installs);
   expect(daemons).toEqual({
-    ipfs: { mode: 'external', url: 'http://127.0.0.1:5001' },
+    ipfs: { mode: 'external', url: 'http://127.0.0.1:5001', network: 'public' },
     lotus: {
       mode: 'external',
       url: 'http://127.0.0.1:1234',
@@ -111,7 +111,10 @@ test('a kubo that needs credentials is only monitored', async () => {
   put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/1', { API: { Authorizations: { me: {} } } }));
   const idle = (await mine()).map((one) => ({ ...one, processes: [] }));
   const { daemons, notes } = proposalOf(idle);
-  expect(daemons).toEqual({ ipfs: { mode: 'external', url: 'http://127.0.0.1:1' } });
+  expect(daemons).toEqual({
+    ipfs: { mode: 'external', url: 'http://127.0.0.1:1', network: 'public' },
+  });
+  expect(notes.join()).toContain('anybody can fetch what this kubo stores');
   expect(notes.join()).toContain('add auth');
 });
 
@@ -143,6 +146,8 @@ test("a unit of another folder is not taken for the one that runs this user's", 
   put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/5001'));
   put('units/a.service', `Environment="IPFS_PATH=${home}/other"\nExecStart=/bin/ipfs daemon\n`);
   const { daemons, notes } = proposalOf((await mine()).map((one) => ({ ...one, processes: [] })));
-  expect(daemons).toEqual({ ipfs: { mode: 'managed', folder: join(home, '.ipfs') } });
+  expect(daemons).toEqual({
+    ipfs: { mode: 'managed', folder: join(home, '.ipfs'), network: 'public' },
+  });
   expect(notes.at(-1)).toContain(`a.service runs another one, in ${home}/other`);
 });

@@ -56,6 +56,7 @@ function open(templateUrl: string, { swarmHost = '127.0.0.1', isFull = false } =
   const place: DaemonContext = {
     options: {},
     folder,
+    runFolder: folder,
     binary: 'ipfs-cluster-follow',
     ports: { api: 9097, cluster: 9196 },
     endpointOf: () => ({ url: 'http://127.0.0.1:5001', authorization: null, tls: null }),

@@ -45,6 +45,7 @@ function prepare(run: DaemonContext['run'] = init, swarmHost = '0.0.0.0') {
   const place: DaemonContext = {
     options: {},
     folder: join(parent, 'home'),
+    runFolder: parent,
     binary: 'ipfs-cluster-service',
     run,
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },

@@ -56,6 +56,7 @@ afterEach(async () => {
 const placeWith = (options: DaemonContext['options'] = {}): DaemonContext => ({
   options,
   folder,
+  runFolder: join(folder, '..'),
   binary: 'ipfs',
   ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
   endpointOf: () => null,
@@ -299,7 +300,7 @@ test("a person's repo keeps its addresses, and is probed there", async () => {
 
 test.each([
   ['daemons.ipfs.auth', { API: { Authorizations: { me: { AuthSecret: 'bearer:x' } } } }],
-  ['daemons.ipfs.ports.rpc', { Addresses: { API: '/unix/api' } }],
+  ['daemons.ipfs.ports.rpc', { Addresses: { API: '/ip4/127.0.0.1/tcp/0' } }],
 ])('a repo that the agent could not probe is refused, naming %s', async (setting, more) => {
   theirRepo(more);
   const refusal = { why: 'bad-config', message: expect.stringContaining(setting) };

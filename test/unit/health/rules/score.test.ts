@@ -95,6 +95,9 @@ const alone: [ReasonCode, () => Component][] = [
       'turn-overdue',
       'previous-key',
       'unknown-peer',
+      'unmanaged-peer',
+      'kubo-public',
+      'kubo-private',
     ] as const
   ).map((code): [ReasonCode, () => Component] => [
     code,

@@ -41,7 +41,7 @@ describe('sources', () => {
       httpHost: '127.0.0.1',
       httpPort: 9099,
       openProbes: false,
-      readToken: 'auto',
+      readToken: 'content',
       consistency: 'linearizable',
       mdns: false,
       startCluster: false,

@@ -42,7 +42,7 @@ test('an engine runs the daemons that have no mode', () => {
 test('kubo keeps running until the copies have moved out of it', () => {
   for (const folder of ['content/kubo', 'daemons/ipfs/home'])
     mkdirSync(join(data, folder), { recursive: true });
-  expect(load({}, 'embedded').daemons.ipfs).toEqual({ mode: 'managed' });
+  expect(load({}, 'embedded').daemons.ipfs).toEqual({ mode: 'managed', privateNetwork: true });
 });
 
 test.each([

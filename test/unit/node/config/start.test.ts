@@ -7,6 +7,7 @@ import { madeByAgent } from '../../../../src/daemons/repo-init.ts';
 import { loadStart } from '../../../../src/node/config/config.ts';
 import {
   daemonsRecordFile,
+  readDaemonsRecord,
   writeDaemonsRecord,
 } from '../../../../src/node/config/daemons-record.ts';
 
@@ -88,13 +89,13 @@ test.each(['kubo', 'ipfs-cluster'])(
   },
 );
 
-test.each([{ privateNetwork: false }, { network: 'public' }, { network: 'local' }])(
+test.each([{ privateNetwork: false }, { network: 'public' }])(
   'a new kubo with %j gets no key',
   (given) => expect(start(inKubo(given)).ipfs).toEqual({ mode: 'managed', ...given }),
 );
 
-test('a local kubo that stores copies becomes private when it is let out', () => {
-  start(inKubo({ network: 'local' }));
+test('a local kubo that stores copies is private, also when it is let out', () => {
+  expect(start(inKubo({ network: 'local' })).ipfs?.privateNetwork).toBe(true);
   putRepo('agent');
   const { ipfs } = start(inKubo({ network: 'public' }));
   expect(ipfs).toEqual({ mode: 'managed', network: 'public', privateNetwork: true });
@@ -112,13 +113,20 @@ test.each([
   },
 );
 
-test('a public kubo that has copies stays public, and its replacement is private', () => {
+test('a public kubo that has copies becomes private, unless a line keeps it public', () => {
   start(inKubo({ privateNetwork: false }));
   putRepo('agent');
   put('content/kubo/content.sqlite');
-  expect(start(inKubo()).ipfs).toEqual({ mode: 'managed' });
-  rmSync(join(data, 'daemons/ipfs/home'), { recursive: true });
+  for (const line of [{ privateNetwork: false }, { network: 'public' }])
+    expect(start(inKubo(line)).ipfs).toEqual({ mode: 'managed', ...line });
   expect(start(inKubo()).ipfs?.privateNetwork).toBe(true);
+  start(inKubo());
+  expect(readDaemonsRecord(data)?.wasPublic).toBe(true);
+});
+
+test('a kubo that gets content only from the mirror is private too', () => {
+  const daemons = { ipfs: { mode: 'managed' }, ipfs_cluster_service: { mode: 'managed' } };
+  expect(start({ daemons }).ipfs?.privateNetwork).toBe(true);
 });
 
 test("a new kubo keeps an operator's own key", () => {
@@ -140,11 +148,11 @@ test.each([
   start(inKubo(confining));
   start({});
   expect(start(inKubo(external)).ipfs).toEqual(external);
-  const notices = [expect.stringContaining('until daemons.ipfs.')];
+  const notices = expect.arrayContaining([expect.stringContaining('until daemons.ipfs.')]);
   expect(start(inKubo())).toMatchObject({ ipfs: confining, notices });
   expect(start(inKubo(opening)).ipfs).toEqual({ mode: 'managed', ...opening });
   putRepo('agent');
-  expect(start(null).ipfs).toEqual({ mode: 'managed' });
+  expect(start(null).ipfs).toEqual({ mode: 'managed', privateNetwork: true });
 });
 
 test('a stale record does not open a repo that was confined later', () => {
