@@ -1,8 +1,8 @@
 /**
  * The connection options of all commands that call an agent, and the reporting of results and
  * errors. The token comes from the flags, then the environment, then the local data folder. The
- * local token gives full control of the agent, so it is sent only to this machine. Reads work
- * without a token.
+ * local token gives full control of the agent, so it is sent only to this machine. The status
+ * is readable without a token.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -49,7 +49,7 @@ export function withConnection(command: Command): Command {
         'used (default: $BELLWETHER_URL, else that of the agent in --data or $BELLWETHER_DATA, ' +
         'else port $BELLWETHER_HTTP_PORT or 9099 of this machine)',
     )
-    .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
+    .option('--token <token>', 'API token, required for content and changes ($BELLWETHER_TOKEN)')
     .option('--token-file <file>', 'file with the token')
     .option('--data <folder>', 'data folder of the agent, with its token and URL')
     .option('--ca-file <file>', 'PEM file with the CAs to trust for https ($BELLWETHER_CA_FILE)');

@@ -11,6 +11,9 @@ export interface ShortageFinding {
 export function shortageFindings([first, ...others]: readonly Shortage[]): ShortageFinding[] {
   if (first === undefined) return [];
   const more = others.length === 0 ? '' : ` and ${plural(others.length, 'other name')}`;
-  const cause = first.refusal.message.replace(notMade('').message, '');
-  return [{ code: 'writes-refused', detail: `a write to ${first.name}${more} fails: ${cause}` }];
+  const { name, refusal } = first;
+  const cause = refusal.message
+    .replace(notMade('').message, '')
+    .replaceAll(`name ${name}`, `@${name}`);
+  return [{ code: 'writes-refused', detail: `a write to @${name}${more} fails: ${cause}` }];
 }

@@ -34,6 +34,8 @@ const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
   }),
 );
 
+const pagesBehindToken = ['Files', 'Search', 'Events', 'Settings'];
+
 /** An agent that hangs gives no error, so silence for this long counts as a lost connection. */
 const silenceMsMax = 5000;
 
@@ -122,6 +124,10 @@ function App(): VNode {
   const alerts = useLive<Alerts>(status && 'v1/alerts');
   const title = [...pages.keys()].find((name) => name.toLowerCase() === page) ?? 'Overview';
   const Page = pages.get(title) ?? Overview;
+  // Whether an agent shows these pages without a token depends on its `readToken`.
+  const mayBeClosed = pagesBehindToken.includes(title) && storedToken() === null;
+  const door = useLive(status && mayBeClosed ? 'v1/settings' : null, 60_000);
+  const refusal = [live.error, door.error].find((error) => error?.status === 401);
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
   const { view, name, cid, pin, path, after, offset } = params;
@@ -178,12 +184,12 @@ function App(): VNode {
             </span>
           )}
         </div>
-        {live.error?.status === 401 ? (
-          <SignIn reason={live.error.message} />
+        {refusal ? (
+          <SignIn reason={refusal.message} />
         ) : (
           <Notices live={live} route={{ title, params }} />
         )}
-        {status && (
+        {status && !refusal && (!mayBeClosed || door.data) && (
           <Current live={live}>
             <Page status={status} alerts={alerts} params={params} />
           </Current>

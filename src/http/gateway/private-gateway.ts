@@ -3,9 +3,12 @@
  * and only one with a grant may be read by another origin.
  */
 
+import { asAgentError } from '../../base/error.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
 import { createPinnedBlocks } from '../../pins/blocks.ts';
+import { idInToken } from '../../wire/api-token.ts';
 import type { Agent } from '../agent.ts';
+import { endWhenRefused, tokenOf } from '../server/access.ts';
 import { readersOf } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
 import type { GatewayQuery } from './formats.ts';
@@ -16,7 +19,7 @@ import { apiLocationOf, type Mount, partsOf, urlPathOf } from './response.ts';
 /** Private, because a shared cache would serve it without the token. */
 const immutable = 'private, max-age=29030400, immutable';
 
-export type GatewayDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm'>;
+export type GatewayDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm' | 'access'>;
 
 export interface PrivateRequest extends Exchange {
   readonly cid: string;
@@ -47,6 +50,22 @@ export function createPrivateGateway(
   const serve = createGateway(createPinnedBlocks(agent), readersOf(agent));
   const { references } = agent.pinset;
   const grants = createPageGrants();
+
+  /** A grant ends with its token, and so does a response that is under way. */
+  async function isGranted({ reply }: Exchange, grant: string, cid: string): Promise<boolean> {
+    const tokenId = grants.holderOf(grant, cid);
+    if (!tokenId) return tokenId !== null;
+    const verify = (): Promise<unknown> => agent.access.tokens.callerOfKey(tokenId);
+    try {
+      await verify();
+    } catch (thrown) {
+      if (asAgentError(thrown).code === 'unauthorized') return false;
+      throw thrown;
+    }
+    endWhenRefused(reply.raw, verify);
+    return true;
+  }
+
   return async (asked) => {
     const { request, reply, query, grant } = asked;
     // What the gateway serves is cached for good, so a name only leads to its current CID.
@@ -58,10 +77,12 @@ export function createPrivateGateway(
     const start = startOf(asked.cid);
     const contentPath = `/ipfs/${start}`;
     // The way back asks for the token, and gives a new grant.
-    if (grant !== undefined && !grants.allows(grant, `${start}`))
+    if (grant !== undefined && !(await isGranted(asked, grant, `${start}`)))
       return redirect(asked, contentPath);
-    if (grant === undefined && isPageVisit(asked))
-      return redirect(asked, `/view/${grants.grant(`${start}`)}/${start}`);
+    if (grant === undefined && isPageVisit(asked)) {
+      const tokenId = idInToken(tokenOf(request) ?? '') ?? '';
+      return redirect(asked, `/view/${grants.grant(`${start}`, tokenId)}/${start}`);
+    }
     reply.header('content-security-policy', sandbox);
     if (grant !== undefined)
       reply.header('access-control-allow-origin', '*').header('referrer-policy', 'no-referrer');

@@ -41,23 +41,27 @@ export interface AccessRules {
   readonly access: Omit<AccessServices, 'audit'>;
   /** Serve probes and metrics without a token, under any host name. */
   readonly openProbes: boolean;
-  /** Which reads need the token. @default auto */
+  /** Which reads need the token. @default content */
   readonly readToken?: ReadToken;
   /** Refuse a wrong token also where none is needed. */
   readonly refusesWrongTokens?: boolean;
 }
 
+/** What a request asks of its caller. */
+export interface Need {
+  /** A write needs the token on loopback too. What shows only the fleet needs none there. */
+  readonly kind: 'write' | 'read' | 'fleet';
+  /** @default read */
+  readonly scope?: Scope;
+  readonly forOneName?: NameOpening | undefined;
+}
+
 export interface Access {
   /**
-   * Rejects with `forbidden` or `unauthorized`. `write`: the token is needed on loopback too.
-   * Resolves with null if no token was needed and none was recognised.
+   * Rejects with `forbidden` or `unauthorized`. Resolves with null if no token was needed and none
+   * was recognised.
    */
-  check(
-    request: FastifyRequest,
-    write: boolean,
-    scope?: Scope,
-    forOneName?: NameOpening,
-  ): Promise<Caller | null>;
+  check(request: FastifyRequest, need: Need): Promise<Caller | null>;
   /** Runs the handler of a request that needs the token, unless that has ended since `check`. */
   whileValid<T>(request: FastifyRequest, handle: () => T): T | Promise<T>;
   /** Ends a response that still runs when its API token expires or is revoked. */
@@ -76,6 +80,8 @@ export function callerOf(request: FastifyRequest): Caller {
   assert(caller !== undefined, 'a route that needs the token has a caller');
   return caller;
 }
+
+export const isAnonymous = (request: FastifyRequest): boolean => !callers.has(request);
 
 /** For the handler of a read route, which may have no caller. */
 export const hasScope = (request: FastifyRequest, scope: Scope): boolean =>
@@ -193,20 +199,21 @@ export function createAccess(rules: AccessRules): Access {
     );
   }
 
-  function reasonOnLoopback({ method, url, headers, raw }: FastifyRequest): string | null {
+  function reasonOnLoopback(request: FastifyRequest, isOfFleet: boolean): string | null {
+    const { method, url, headers, raw } = request;
     const hostName = hostNameOf(headers.host);
-    const read = { method, url, headers, hostName, httpVersion: raw.httpVersion };
-    return tokenReasonOf(read, rules.readToken ?? 'auto');
+    const read = { method, url, headers, hostName, httpVersion: raw.httpVersion, isOfFleet };
+    return tokenReasonOf(read, rules.readToken ?? 'content');
   }
 
-  async function identify(request: FastifyRequest, write: boolean): Promise<Caller | null> {
+  async function identify(request: FastifyRequest, kind: Need['kind']): Promise<Caller | null> {
     const given = tokenOf(request);
     if (given !== undefined && isOwnToken(given)) return owner;
     // An API token is checked even where none is needed, so that its holder learns of its end.
     if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
     const isWrong = given !== undefined && rules.refusesWrongTokens === true;
-    const mayBeFree = !write && !beyondLoopback && !isWrong;
-    const reason = mayBeFree ? reasonOnLoopback(request) : null;
+    const mayBeFree = kind !== 'write' && !beyondLoopback && !isWrong;
+    const reason = mayBeFree ? reasonOnLoopback(request, kind === 'fleet') : null;
     if (mayBeFree && reason === null) return null;
     const fault = given === undefined ? 'no token was sent' : 'the token is wrong';
     throw new AgentError(
@@ -219,13 +226,13 @@ export function createAccess(rules: AccessRules): Access {
 
   return {
     checkHost,
-    async check(request, write, scope = 'read', forOneName = undefined) {
+    async check(request, { kind, scope = 'read', forOneName }) {
       const isSafe = safeVerbs.has(request.method);
       if (rules.openProbes && isSafe && probe.test(request.url)) return null;
       checkHost(request);
       if (isSafe) refuseEmbedding(request);
       else refuseCrossSite(request);
-      const caller = await identify(request, write);
+      const caller = await identify(request, kind);
       if (caller === null) return null;
       if (caller.only !== null && !forOneName?.(request, caller.only)) throw beyondName(caller);
       checkScope(caller, scope);

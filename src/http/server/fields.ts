@@ -48,6 +48,14 @@ export const after = z.string().max(1024).optional();
 export const confirmMany = z.stringbool().default(false);
 export const expectedVersion = wholeNumber(0).optional();
 
+export const keepsKey = 'Postpones the rotation of the network key that follows a removal';
+
+const glob = z.string().min(1).max(1024);
+export const allowSecret = z
+  .preprocess((given) => [given].flat(), z.array(glob).max(100))
+  .optional()
+  .describe('Globs of paths that may be public, although they look secret; repeat it for each');
+
 export const askedNode = z
   .string()
   .min(1)

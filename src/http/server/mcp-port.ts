@@ -39,7 +39,7 @@ function createApp(options: McpPortOptions): FastifyInstance {
   app.setErrorHandler((thrown, _request, reply) => sendProblem(reply, problemOf(thrown)));
   app.addHook('onRequest', async (request, reply) => {
     // The tools call the HTTP API with the same token, so its limits apply there.
-    await access.check(request, false, 'read', byHandler);
+    await access.check(request, { kind: 'read', forOneName: byHandler });
     access.endWithToken(request, reply);
   });
   app.setNotFoundHandler(() => {

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import * as components from '../../wire/answers/components.ts';
+import { showsOnlyFleet } from './fleet-reads.ts';
 import type { Answer, Route } from './route.ts';
 import { scopeOf } from './scopes.ts';
 
@@ -145,8 +146,8 @@ export function openApiOf(routes: readonly Route[], version: string) {
       ...(route.confirms && { 'x-confirms': route.confirms }),
       parameters: parametersOf(route),
       responses: answersOf(route),
-      // A read needs the token beyond loopback or a proxy, and when its body requests a change.
-      security: [...(route.access === 'read' ? [{}] : []), { token: [scopeOf(route)] }],
+      // Such a read needs the token beyond loopback or a proxy, and if its body requests a change.
+      security: [...(route.open || showsOnlyFleet(route) ? [{}] : []), { token: [scopeOf(route)] }],
     };
     const requestBody = bodyOf(route);
     if (requestBody) operation.requestBody = requestBody;

@@ -1,7 +1,7 @@
 /**
- * Decides whether a read needs the token. A port on loopback trusts the programs of its machine,
- * but a reverse proxy there passes on the requests of others. A proxy that leaves no sign can't be
- * told from a program, so the setting `readToken: always` ends that trust.
+ * Decides whether a read on a loopback port needs the token. By default only the state of the fleet
+ * is free, because any local user can connect, and a reverse proxy there passes on the requests of
+ * others. A proxy that leaves no sign can't be told from a program.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ReadToken } from '../../node/config/schema.ts';
@@ -14,13 +14,15 @@ export interface LoopbackRead {
   readonly headers: IncomingHttpHeaders;
   /** The name in its `Host` header, or null. */
   readonly hostName: string | null;
+  /** Whether its route only shows the fleet; see fleet-reads.ts. */
+  readonly isOfFleet: boolean;
 }
 
 const forwarding =
   /^(via|(x-(original-)?)?forwarded(-.+)?|x-real-ip|.+-(client|connecting)-ip|x-envoy-.+)$/;
 
 const healthProbe = /^\/(livez|readyz(\/\w+)?|leader)\/?(\?|$)/;
-/** Their bodies name pins, so only their status codes are open. */
+/** Their bodies describe the cluster, so only their status codes are always open. */
 const detailedProbe = /^\/(status|safe-to-stop)\/?(\?|$)/;
 
 const isProbe = ({ method, url }: LoopbackRead): boolean =>
@@ -33,7 +35,7 @@ export const forwardingHeaderIn = (headers: object): string | undefined =>
 function signOfProxy({ headers, hostName, httpVersion }: LoopbackRead): string | null {
   const header = forwardingHeaderIn(headers);
   if (header !== undefined) return `has the header ${header}`;
-  // By default nginx sends a loopback Host and no such header, but speaks HTTP/1.0.
+  // Before 1.29.7, nginx speaks HTTP/1.0 by default. Later ones leave no sign.
   if (httpVersion === '1.0') return 'uses HTTP/1.0';
   return hostName !== null && isLoopback(hostName) ? null : 'has a Host that is not loopback';
 }
@@ -42,6 +44,8 @@ function signOfProxy({ headers, hostName, httpVersion }: LoopbackRead): string |
 export function tokenReasonOf(read: LoopbackRead, setting: ReadToken): string | null {
   if (setting === 'beyond-loopback' || isProbe(read)) return null;
   if (setting === 'always') return "'readToken' is always";
+  if (setting === 'content' && !read.isOfFleet)
+    return "only the fleet's status is open without one";
   const sign = signOfProxy(read);
   return sign && `the request ${sign}, so it may come through a proxy`;
 }

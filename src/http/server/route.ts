@@ -54,8 +54,9 @@ interface RouteBase {
   readonly url: string;
   readonly summary: string;
   /**
-   * Writes need the token and are refused by a leecher; reads may be free on loopback. A local
-   * write concerns this node only: it needs the token, and a leecher takes it too.
+   * Writes need the token and are refused by a leecher; fleet-reads.ts lists the reads that are
+   * free on loopback. A local write concerns this node only: it needs the token, and a leecher
+   * takes it too.
    */
   readonly access: 'read' | 'write' | 'local-write';
   /**

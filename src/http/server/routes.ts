@@ -34,6 +34,7 @@ import { createShareRoutes } from '../v1/share.ts';
 import { createIndexRoutes } from '../v1/shared-index.ts';
 import { createSignInRoutes } from '../v1/sign-in.ts';
 import { createStatusRoutes } from '../v1/status.ts';
+import { createSuspendedRoutes } from '../v1/suspended.ts';
 import { createUpdateRoutes } from '../v1/update.ts';
 import { createUpkeepRoutes } from '../v1/upkeep.ts';
 import { createUsageRoutes } from '../v1/usage.ts';
@@ -83,6 +84,7 @@ export function routesOfAgent(
     ...createUpdateRoutes(agent),
     ...createRecoveryRoutes(agent),
     ...createBackupTargetRoutes(agent),
+    ...createSuspendedRoutes(pinset),
     ...createDaemonRoutes(agent),
     ...createCompatRoutes(agent),
     ...createAdoptionRoutes(pinset),

@@ -5,7 +5,13 @@
  */
 
 import { Readable } from 'node:stream';
-import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import type {
+  FastifyInstance,
+  FastifyReply,
+  FastifyRequest,
+  onSendHookHandler,
+  RouteOptions,
+} from 'fastify';
 import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -15,11 +21,12 @@ import type { ReadToken } from '../../node/config/schema.ts';
 import type { Consistency } from '../../node/replica/confirmations.ts';
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
-import { createAccess, isEmbeddable, onlyNameOf } from './access.ts';
+import { createAccess, isAnonymous, isEmbeddable, type Need, onlyNameOf } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { checkDigests } from './body-digest.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
 import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
+import { hideContent, needsHiding, showsOnlyFleet } from './fleet-reads.ts';
 import { confirmRead } from './fresh-reads.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
@@ -58,7 +65,7 @@ export interface HttpServerOptions {
   readonly names: readonly string[];
   /** Serve `/livez`, `/readyz`, `/leader` and `/metrics` without a token. @default false */
   readonly openProbes?: boolean;
-  /** Which reads need the token. @default auto */
+  /** Which reads need the token. @default content */
   readonly readToken?: ReadToken;
   /** That of reads which name none. @default linearizable */
   readonly consistency?: Consistency;
@@ -141,6 +148,13 @@ function schemaOf({ method, url, params, query, body, streams }: Route): Record<
   };
 }
 
+/** The refusal of a token for one name tells its holder that name. */
+const forCaller: onSendHookHandler = (request, reply, payload, done) =>
+  done(
+    null,
+    isAnonymous(request) && reply.statusCode !== 403 ? hideContent(reply, payload) : payload,
+  );
+
 /** Serves our own API, or the routes of `dialect` in its place. */
 export function createHttpServer(
   agent: Agent,
@@ -148,7 +162,7 @@ export function createHttpServer(
   dialect?: Dialect,
 ): HttpServer {
   const { host, names, openProbes = false, version, gateway = null, onBug } = options;
-  const { consistency = 'linearizable' } = options;
+  const { consistency = 'linearizable', readToken = 'content' } = options;
   const metrics = createHttpMetrics();
   const { audit, certificate } = agent.access;
   const access = createAccess({
@@ -157,9 +171,11 @@ export function createHttpServer(
     token: agent.token,
     access: agent.access,
     openProbes,
-    readToken: options.readToken ?? 'auto',
+    readToken,
     refusesWrongTokens: dialect !== undefined,
   });
+  /** Our own paths are no secret on loopback, where /openapi.json lists them. */
+  const ofNoRoute: Need = dialect ? { kind: 'read', forOneName: byHandler } : { kind: 'fleet' };
   const gate = createReadGate();
   const { publicAddress = () => gateway } = options;
   const routes = dialect?.routes ?? routesOfAgent(agent, metrics, version, gateway, publicAddress);
@@ -176,7 +192,7 @@ export function createHttpServer(
     ...tlsOptions(certificate, http),
     clientErrorHandler: refuseBytes,
     frameworkErrors: (thrown, request, reply) => {
-      access.check(request, false).then(
+      access.check(request, { kind: ofNoRoute.kind }).then(
         () => void refuse(thrown, request, reply),
         (refused: unknown) => void refuse(refused, request, reply),
       );
@@ -217,7 +233,7 @@ export function createHttpServer(
       return reply.code(204).header('vary', 'Origin').send();
     }
     // An unauthorised client must not learn which paths exist.
-    await access.check(request, false, 'read', dialect && byHandler);
+    await access.check(request, ofNoRoute);
     if (dialect) throw dialect.unknown(request.method, pathOf(request));
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
@@ -228,10 +244,13 @@ export function createHttpServer(
     const name = `${each.method} ${each.url}`;
     const observe = metrics.observer(name);
     const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
+    const isOfFleet = dialect === undefined && showsOnlyFleet(each);
+    const kind = write ? 'write' : isOfFleet ? 'fleet' : 'read';
+    const need: Need = { kind, scope, forOneName: each.forOneName };
     const isOnlyLocal = dialect === undefined && lacksNode(each);
     async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.open) access.checkHost(request);
-      else admitCaller(request, reply, await access.check(request, write, scope, each.forOneName));
+      else admitCaller(request, reply, await access.check(request, need));
       if (isOnlyLocal) refuseOtherNode(agent, request);
     }
     function admitCaller(
@@ -249,7 +268,7 @@ export function createHttpServer(
     }
     async function admitChange(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.writesIf?.(request.body) !== true) return;
-      const caller = await access.check(request, true, 'admin');
+      const caller = await access.check(request, { kind: 'write', scope: 'admin' });
       if (caller) auditRequest(audit, caller, request, reply);
     }
     const confirm = (request: FastifyRequest, reply: FastifyReply): Promise<void> =>
@@ -259,6 +278,7 @@ export function createHttpServer(
       const needsToken = write || each.writesIf?.(request.body) === true;
       return needsToken ? access.whileValid(request, run) : run();
     }
+    const onSend = isOfFleet && readToken === 'content' && needsHiding(each) ? [forCaller] : [];
     const served: RouteOptions = {
       method: verbsOf(each),
       url: fastifyPath(each.url),
@@ -280,9 +300,9 @@ export function createHttpServer(
       handler: handle,
     };
     if (each.probe === true) {
-      app.route({ ...served, onSend: withoutBody });
-      app.route({ ...served, onSend: withoutBody, url: `${served.url}/` });
-    } else app.route(served);
+      for (const url of [served.url, `${served.url}/`])
+        app.route({ ...served, onSend: [...onSend, withoutBody], url });
+    } else app.route({ ...served, onSend });
   }
 
   return {

@@ -9,9 +9,9 @@ export function namesStranded({ replication }: Situation): Incident[] {
   const { name, cid, node } = first;
   const more = others.length === 0 ? '' : `, nor that of ${plural(others.length, 'other name')}`;
   const text = textOf([
-    `No running node has the current version of ${name}${more}.`,
+    `No running node has the current version of @${name}${more}.`,
     `The newest one that is left is ${cid}, on ${node}.`,
-    `Start its other holders, or give up the later writes with ${run(`name rollback ${name}`)}.`,
+    `Start its other holders, or give up the later writes with ${run(`name rollback @${name}`)}.`,
   ]);
   return [{ code: 'name-unavailable', severity: 'critical', nodes: [], forMs: null, text }];
 }
@@ -21,9 +21,9 @@ export function statesDetached({ replication }: Situation): Incident[] {
   if (first === undefined) return [];
   const { name, cid, node } = first;
   const text = textOf([
-    `${node} has ${cid}, which is all that is left of some edits of a name ${name}.`,
+    `${node} has ${cid}, which is all that is left of some edits of a name @${name}.`,
     'It is pinned, but the name has moved since, or the state may be that of a removed name.',
-    `Check its files, and see whether ${run(`name history ${name}`)} offers it for a rollback.`,
+    `Check its files, and see whether ${run(`name history @${name}`)} offers it for a rollback.`,
     `Discard it with ${run(`pin rm ${cid}`)}.`,
     ...(others.length === 0
       ? []
@@ -37,7 +37,7 @@ export function versionsHeldBack({ namesHeldBack = [], pause }: Situation): Inci
   if (first === undefined) return [];
   const more = others.length === 0 ? '' : ` and ${plural(others.length, 'other name')}`;
   const text = textOf([
-    `The old versions of ${first}${more} are not being released.`,
+    `The old versions of @${first}${more} are not being released.`,
     'They keep their space, and a name with too many refuses writes.',
     pause === null
       ? `They go once the current version has its copies: run ${run(`pin status @${first}`)}.`

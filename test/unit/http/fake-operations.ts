@@ -70,6 +70,10 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       retry: async (release) => void asked.push({ retry: release }),
       failed: (detail) => void asked.push({ updateFailed: detail }),
     },
+    keyRotation: {
+      keep: async () => undefined,
+      outlook: async ({ keepKey }) => ({ state: keepKey ? 'kept' : 'due', why: null }),
+    },
     networkKeys: {
       show: async () => keysState(),
       rotate: async (owner) => {

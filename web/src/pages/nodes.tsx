@@ -144,7 +144,7 @@ function Fleet({ status }: { status: StatusPage }): VNode {
         {rows.length} of {plural(status.members.length, 'member')}. Rebalancing:{' '}
         {balanceText(status)}.
       </p>
-      {live.error !== null && live.error.status !== 0 && (
+      {live.error !== null && ![0, 401].includes(live.error.status) && (
         <p class="notice warn">Pins and bytes are not current: {live.error.message}.</p>
       )}
     </Card>

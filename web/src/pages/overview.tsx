@@ -29,6 +29,7 @@ function membersNote({ counts, members }: StatusPage): string {
 
 function Capacity(): VNode {
   const { data, error } = useUsage();
+  const lack = error?.status === 401 ? 'needs a token' : 'not current';
   const nodes = data?.nodes ?? [];
   const known = nodes.filter(({ bytesStored }) => bytesStored !== null);
   const total = (of: 'bytesStored' | 'bytesFree'): string =>
@@ -39,7 +40,7 @@ function Capacity(): VNode {
     <Stat
       label="Stored in all"
       value={total('bytesStored')}
-      note={data === null || error !== null ? 'not current' : free}
+      note={data !== null && error === null ? free : lack}
     />
   );
 }

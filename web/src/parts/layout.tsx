@@ -2,6 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { duration, unknown } from '../format.ts';
 import { type Live, useNow } from '../live.ts';
+import { linkTo } from '../route.ts';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'accent' | 'plain';
 
@@ -157,6 +158,14 @@ const freshMsMax = 5000;
 
 export const Age = ({ sinceMs }: { sinceMs: number }): VNode => <>{duration(useNow() - sinceMs)}</>;
 
+const NeedsToken = (): VNode => (
+  <p class="notice plain">
+    <span>
+      This needs a token. <a href={linkTo('files')}>Sign in</a>
+    </span>
+  </p>
+);
+
 /** Shows live data, with its age if it could not be renewed or if the agent's copy lags. */
 export function Loaded<T>({
   live,
@@ -169,6 +178,7 @@ export function Loaded<T>({
   if (data === null) {
     if (error === null) return <Empty>Loading…</Empty>;
     if (error.status === 0) return <Empty>Not loaded: {error.message}.</Empty>;
+    if (error.status === 401) return <NeedsToken />;
     return <p class="notice warn">{error.message}</p>;
   }
   const { staleMs = 0 } = data as { staleMs?: number | null };

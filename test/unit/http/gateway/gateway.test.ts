@@ -219,10 +219,10 @@ test('a page that is opened with the token gets a grant for its own files, and n
 test('a grant ends after an hour', () => {
   let nowMs = 0;
   const grants = createPageGrants(() => nowMs);
-  const grant = grants.grant('cid');
-  expect([grants.allows(grant, 'cid'), grants.allows('', 'cid')]).toEqual([true, false]);
+  const grant = grants.grant('cid', 'id');
+  expect([grants.holderOf(grant, 'cid'), grants.holderOf('', 'cid')]).toEqual(['id', null]);
   nowMs = 3_600_000;
-  expect(grants.allows(grant, 'cid')).toBe(false);
+  expect(grants.holderOf(grant, 'cid')).toBeNull();
 });
 
 test('up to 16 ranges come as the parts of one body, and more read no leaf', async () => {

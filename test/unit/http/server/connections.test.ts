@@ -22,7 +22,14 @@ async function open(host = '127.0.0.1') {
   const onBug = (error: unknown): void => {
     throw error;
   };
-  const port = createHttpServer(agent, { host, port: 0, names: [], version: '0', onBug });
+  const port = createHttpServer(agent, {
+    host,
+    port: 0,
+    names: [],
+    readToken: 'auto',
+    version: '0',
+    onBug,
+  });
   opened.push(port);
   return { agent, at: (await port.listen()).port };
 }
@@ -131,7 +138,7 @@ test('a body that drips is ended, a stream may take its time', async () => {
 
 test('on every route, only an upload may take longer than a minute', async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: vi.fn() };
-  const port = createHttpServer(createTestAgent(), options);
+  const port = createHttpServer(createTestAgent(), { ...options, readToken: 'auto' });
   opened.push(port);
   // No route may answer by itself.
   const arrived = vi.fn();

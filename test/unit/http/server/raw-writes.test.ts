@@ -21,6 +21,7 @@ async function open(role?: Role) {
     host: '127.0.0.1',
     port: 0,
     names: [],
+    readToken: 'auto',
     version: '0.0.0',
     onBug,
   });

@@ -7,6 +7,7 @@ const local: LoopbackRead = {
   httpVersion: '1.1',
   headers: { accept: '*/*', 'user-agent': 'curl' },
   hostName: '127.0.0.1',
+  isOfFleet: false,
 };
 
 const needs = (read: Partial<LoopbackRead>): boolean[] =>
@@ -56,4 +57,15 @@ test.each([
   ['HEAD', '/v1/names?/livez', true],
 ])('through a proxy, %s %s needs the token: %s', (method, url, isNeeded) => {
   expect(needs({ method, url, httpVersion: '1.0' })).toEqual([isNeeded, isNeeded, false]);
+});
+
+test('by default only the fleet is free, and not through a proxy', () => {
+  const isNeeded = (read: Partial<LoopbackRead>) =>
+    tokenReasonOf({ ...local, ...read }, 'content') !== null;
+  const status = { url: '/status', isOfFleet: true };
+  expect([{}, status, { ...status, httpVersion: '1.0' }].map(isNeeded)).toEqual([
+    true,
+    false,
+    true,
+  ]);
 });

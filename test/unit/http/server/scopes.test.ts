@@ -65,6 +65,7 @@ const adminReads = [
   'GET /v1/names/{name}/key',
   'GET /v1/network-keys',
   'GET /v1/s3-seed',
+  'GET /v1/suspended',
   'GET /v1/tokens',
 ];
 

@@ -84,7 +84,7 @@ describe('the port for administration is open neither to the network nor to any 
     payload: { a: 1 },
   });
 
-  test('a write needs the token, a read on loopback does not', async () => {
+  test('a write needs the token, the status on loopback does not', async () => {
     const { server } = portOf();
     expect((await server.inject('/status')).statusCode).toBe(200);
     const without = await server.inject(put({}));
@@ -157,7 +157,7 @@ describe('the port for administration is open neither to the network nor to any 
           headers: { host: `${address}:9099`, ...auth },
           socket: { localAddress: called },
         } as FastifyRequest,
-        true,
+        { kind: 'write' },
       );
     expect(await to('10.0.0.7')).toBe(access.owner);
     await expect(to('10.0.0.8')).rejects.toThrow(/10\.0\.0\.8/);
@@ -191,7 +191,9 @@ describe('the port for administration is open neither to the network nor to any 
       expect(detail).toContain('leader at http://127.0.0.1:9099 on master-1');
     }
     expect(agent.proposals).toEqual([]);
-    expect((await server.inject('/v1/index/embeddings')).statusCode).toBe(200);
+    expect((await server.inject({ url: '/v1/index/embeddings', headers: auth })).statusCode).toBe(
+      200,
+    );
   });
 
   test("a leecher's refusal of a request about itself does not advise to resend it unchanged", async () => {
@@ -310,7 +312,7 @@ describe('errors are problem documents', () => {
     ['/v1/content/nonsense', 'cid: got "nonsense"', 'bafy'],
   ])('GET %s names field, value and what it takes', async (url, field, takes) => {
     const { server } = portOf();
-    const answer = await server.inject(url);
+    const answer = await server.inject({ url, headers: auth });
     expect(answer.statusCode).toBe(400);
     expect(answer.json().detail).toContain(field);
     expect(answer.json().detail).toContain(takes);
@@ -390,7 +392,10 @@ describe('errors are problem documents', () => {
 
   test('the list of locks takes no parameter, so none is ignored', async () => {
     const { server } = portOf();
-    const answer = await server.inject('/v1/locks?consistency=linearizable');
+    const answer = await server.inject({
+      url: '/v1/locks?consistency=linearizable',
+      headers: auth,
+    });
     expect([answer.statusCode, answer.json().detail]).toEqual([
       400,
       'query: Unrecognized key: "consistency"; it takes none',
@@ -491,7 +496,7 @@ describe('the description', () => {
     const { '/v1/pins': pins, '/api/dashboard/daemon/action': action } = document.paths;
     expect([pins.post.security, pins.get.security, action.post.security]).toEqual([
       [{ token: ['write'] }],
-      [{}, { token: ['read'] }],
+      [{ token: ['read'] }],
       [{}, { token: ['read'] }],
     ]);
     expect(document.paths['/v1/content'].post.requestBody.content).toHaveProperty([

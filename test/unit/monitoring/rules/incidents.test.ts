@@ -400,11 +400,11 @@ test('a voter that is cut from another does not claim that an election is runnin
 test('old versions that pile up are a warning, with what they wait for', () => {
   expect(textsOf({}, { namesHeldBack: ['app', 'logs'] })).toEqual([
     expect.stringMatching(
-      /versions of app and 1 other name are not .* `bellwether pin status @app`/,
+      /versions of @app and 1 other name are not .* `bellwether pin status @app`/,
     ),
   ]);
   const pause = { by: 'root', reason: '', forMs: minutes(90) };
-  expect(textsOf({}, { namesHeldBack: ['app'], pause })[0]).toMatch(/of app are not .* resumed/);
+  expect(textsOf({}, { namesHeldBack: ['app'], pause })[0]).toMatch(/of @app are not .* resumed/);
 });
 
 test('a planned restart of kubo is no incident, and a kubo that is cut off is one', () => {
@@ -431,7 +431,7 @@ test('repaired damage leads to the status of its node, since the health score om
 test('a detached state is named with a remedy that publishes nothing', () => {
   const detached = [{ name: 'home', cid: 'bafyold', node: 'worker-2' }];
   expect(textsOf({}, { replication: { underReplicated: 0, fetching: 0, detached } })).toEqual([
-    expect.stringMatching(/^worker-2 has bafyold, .* home\..*`bellwether name history home`/),
+    expect.stringMatching(/^worker-2 has bafyold, .* @home\..*`bellwether name history @home`/),
   ]);
 });
 

@@ -25,7 +25,8 @@ test('a short wait is no incident, but several refusals in a row are', () => {
     { name: 'quiet', record: null },
     { name: 'node-a', record },
   ];
-  const cause = 'a write to home fails: 1 of the 2 copies that it needs are stored; node-b has not';
+  const cause =
+    'a write to @home fails: 1 of the 2 copies that it needs are stored; node-b has not';
   expect(writesRefused(members)).toMatchObject([
     { code: 'writes-refused', nodes: ['node-a'], text: expect.stringContaining(cause) },
   ]);

@@ -49,7 +49,8 @@ async function call(method: 'GET' | 'POST' | 'PUT', url: string, payload?: unkno
   const response = await server.inject({
     method,
     url,
-    headers: { host: '127.0.0.1', ...headers },
+    // The status routes need no token.
+    headers: { host: '127.0.0.1', ...(url.includes('/logs/') && bearer), ...headers },
     ...(payload === undefined ? {} : { payload: payload as object }),
   });
   return { status: response.statusCode, body: response.json() as Record<string, unknown> };

@@ -76,7 +76,9 @@ test('the rules in the first 64 KiB work, and the publisher is told of the rest'
   expect((await call('PUT', `/v1/public/${root}`)).body.warnings).toEqual([
     expect.stringContaining('beyond its first 64 KiB'),
   ]);
-  expect((await call('PUT', '/v1/names/site', { cid: nobodysCid(1) })).body.warnings).toEqual([]);
+  expect((await call('PUT', '/v1/names/site', { cid: nobodysCid(1) })).body.warnings).toEqual([
+    expect.stringContaining('is not checked for secrets'),
+  ]);
 });
 
 const _headers = `/*
