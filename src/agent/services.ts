@@ -287,6 +287,7 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
     leader: () => services.joined(services.view).leader(),
     facts: started(services.view).facts,
     features: { has: async (feature) => services.joined(services.features).has(feature) },
+    exposure: services.daemons.exposure,
     suspend: services.daemons.suspend,
     events: context.events.newest,
     onLeft: () => options.onLeft?.(),

@@ -30,6 +30,7 @@ export interface TokenRecord {
   readonly grant: string;
   readonly expiresAtMs: number;
   readonly usedBy: PeerId | null;
+  readonly madeIndex: number;
 }
 
 /** All of them: the limits of the catalog bound both lists. */
@@ -67,8 +68,8 @@ export const certificatesList = defineQuery(z.object({}), (db) => {
 
 /** Newest first. */
 export const tokensList = defineQuery(z.object({}), (db) => {
-  const sql = `SELECT id, grant_text AS "grant", expires_at_ms AS expiresAtMs, used_by AS usedBy
-    FROM tokens ORDER BY made_index DESC`;
+  const sql = `SELECT id, grant_text AS "grant", expires_at_ms AS expiresAtMs, used_by AS usedBy,
+    made_index AS madeIndex FROM tokens ORDER BY made_index DESC`;
   return { tokens: rowsOf<TokenRecord>(db, sql) };
 });
 

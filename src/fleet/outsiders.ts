@@ -2,6 +2,7 @@
  * Watches who can reach the daemons from outside the cluster: removed machines with their keys,
  * and connected peers that belong to no member. It uses what probes and gossip have brought.
  */
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import { hasOldKey } from '../daemons/kubo/kubo.ts';
@@ -9,12 +10,19 @@ import type { Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Finding } from '../health/rules/score.ts';
 import type { Node } from '../node/node.ts';
+import type { KeyExposure } from '../operations/removal-rotation.ts';
 import type { DaemonType } from '../wire/enums.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import { networkKeyFingerprint, swarmKeyText } from '../wire/network-key.ts';
 import type { AgentFederation } from './federation/federation.ts';
 import type { KuboPeers } from './federation/kubo-peering.ts';
-import { type KeyHolders, keyHoldersOf, strangersAmong } from './rules/outsiders.ts';
+import {
+  type KeyHolders,
+  keyHoldersOf,
+  rotationNeedOf,
+  rotationObstacleOf,
+  strangersAmong,
+} from './rules/outsiders.ts';
 
 /** Longer than a new member takes to name its daemons, and one that leaves to stop them. */
 const strangerMs: Ms = 10_000;
@@ -28,10 +36,12 @@ export interface OutsidersDeps {
   readonly federation: Pick<AgentFederation, 'record' | 'ownDaemons' | 'hasOldSecret'>;
   readonly kuboPeers: () => KuboPeers;
   readonly hasPrivateKubo: boolean;
+  /** Whether kubo is public and gets content, although no setting consents to that. */
+  readonly isKuboExposed: () => boolean;
   readonly nowMs: () => Ms;
 }
 
-export interface Exposure extends KeyHolders {
+export interface Exposure extends KeyHolders, KeyExposure {
   /** The fingerprint of the network key that this node sends. */
   readonly key: string;
 }
@@ -48,23 +58,31 @@ const runs = (record: HealthGossip | null, type: DaemonType): boolean =>
 export function createOutsiders(deps: OutsidersDeps): Outsiders {
   const { federation } = deps;
   let seenMs = new Map<string, Ms>();
+  /** The ipfs-cluster peers of the members, also of those that have been removed since. */
+  const onceManaged = new LRUCache<string, true>({ max: 2000 });
   const recordOf = (peer: PeerId): HealthGossip | null => deps.health()?.of(peer).record ?? null;
   const membersOf = ({ directory }: OutsidersNode): PeerId[] =>
     directory.configuration().members.map(({ peerId }) => peerId);
 
   function exposureOf(node: OutsidersNode): Exposure {
     const key = node.networkKeys.keys().sending;
-    const { departed = [] } = node.directory.configuration();
+    const { members, departed = [] } = node.directory.configuration();
     const isPrivate = (peer: PeerId): boolean => recordOf(peer)?.setup?.isPrivate === true;
-    const holders = keyHoldersOf({
+    const facts = {
       key,
-      departed,
+      departed: departed.filter(({ peerId }) => !members.some((one) => one.peerId === peerId)),
       isRevoked: node.trust.isRevoked,
       // An external service reports no addresses, and has its operator's secret.
       hasFederation: federation.record()?.peers.some((one) => one.addresses.length > 0) ?? false,
       hasPrivateKubo: deps.hasPrivateKubo || membersOf(node).some(isPrivate),
-    });
-    return { ...holders, key: networkKeyFingerprint(key) };
+    };
+    const reports = members.map(({ name, peerId }) => ({ name, record: recordOf(peerId) }));
+    return {
+      ...keyHoldersOf(facts),
+      ...rotationNeedOf(facts),
+      obstacle: rotationObstacleOf(reports, facts),
+      key: networkKeyFingerprint(key),
+    };
   }
 
   function previousKeyFindings(node: OutsidersNode): Finding[] {
@@ -96,9 +114,10 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
   function clusterStrangers(node: OutsidersNode): string[] {
     const peersOf = ({ finding }: DaemonView): string[] =>
       String(finding?.facts.cluster_peers ?? '').match(/\S+/g) ?? [];
+    const known = new Set(federation.record()?.peers.map(({ peerId }) => peerId));
+    for (const id of known) onceManaged.set(id, true);
     const connected = new Set(federation.ownDaemons().flatMap(peersOf));
     if (connected.size === 0) return [];
-    const known = new Set(federation.record()?.peers.map(({ peerId }) => peerId));
     const unnamed = membersOf(node)
       .map(recordOf)
       .filter((one) => runs(one, 'ipfs_cluster_service') && runs(one, 'ipfs_cluster_follow'));
@@ -108,17 +127,24 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
   /** The detail is short, so it names one peer of each kind. */
   function strangerFindings(node: OutsidersNode): Finding[] {
     const nowMs = deps.nowMs();
-    const kinds = Object.entries({
-      kubo: kuboStrangers(node),
-      'ipfs-cluster': clusterStrangers(node),
-    });
+    const ofCluster = clusterStrangers(node);
+    const kinds = Object.entries({ kubo: kuboStrangers(node), 'ipfs-cluster': ofCluster });
     seenMs = new Map(kinds.flatMap(([, ids]) => ids.map((id) => [id, seenMs.get(id) ?? nowMs])));
+    const hasLasted = (id: string): boolean => nowMs - (seenMs.get(id) ?? nowMs) >= strangerMs;
     const named = kinds.flatMap(([kind, ids]) => {
-      const [first, ...rest] = ids.filter((id) => nowMs - (seenMs.get(id) ?? nowMs) >= strangerMs);
+      const [first, ...rest] = ids.filter(hasLasted);
       const more = rest.length === 0 ? '' : ` and ${rest.length} more`;
       return first === undefined ? [] : `${kind} ${first}${more}`;
     });
-    return named.length === 0 ? [] : [{ code: 'unknown-peer', detail: named.join(', ') }];
+    if (named.length === 0) return [];
+    const unmanaged = ofCluster.find((id) => hasLasted(id) && !onceManaged.has(id));
+    const findings: Finding[] = [{ code: 'unknown-peer', detail: named.join(', ') }];
+    return unmanaged ? [...findings, { code: 'unmanaged-peer', detail: unmanaged }] : findings;
+  }
+
+  function consentFindings(): Finding[] {
+    const detail = 'kubo is on the public IPFS network, where anybody can fetch what it stores';
+    return deps.isKuboExposed() ? [{ code: 'kubo-public', detail }] : [];
   }
 
   return {
@@ -128,7 +154,8 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
     },
     findings: () => {
       const node = deps.node();
-      return node === null ? [] : [...previousKeyFindings(node), ...strangerFindings(node)];
+      if (node === null) return [];
+      return [...consentFindings(), ...previousKeyFindings(node), ...strangerFindings(node)];
     },
   };
 }

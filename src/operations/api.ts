@@ -35,6 +35,22 @@ export interface NetworkKeyOperations {
   retire(how: { owner: string; force: boolean }): Promise<NetworkKeysState>;
 }
 
+export interface Removing {
+  readonly owner: string;
+  readonly force: boolean;
+  /** Postpones the rotation of the network key. */
+  readonly keepKey?: boolean | undefined;
+}
+
+export interface KeyRotationOperations {
+  /** Comes before a removal: whether that is to leave the key as it is. Takes a name or peer id. */
+  keep(member: string, isWanted: boolean): Promise<void>;
+  /** What the leader will do about that removal. */
+  outlook(
+    removal: { readonly peerId: PeerId; readonly isRevoked: boolean } & Pick<Removing, 'keepKey'>,
+  ): Promise<Answer<'KeyRotation'>>;
+}
+
 export interface TurnQuestion {
   /** The daemon that will be down. Members up to release 0.6 don't name it. */
   readonly daemon?: DaemonType;
@@ -53,6 +69,7 @@ export interface StopOptions {
 
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
+  readonly keyRotation: KeyRotationOperations;
   readonly updates: Updates;
   /** The winners of the last elections, newest first. */
   terms(limit: number): Promise<Answer<'TermList'>['terms']>;
@@ -62,9 +79,9 @@ export interface Operations {
   undrain(name: string | null): Promise<DrainState>;
   drainState(name: string | null): Promise<DrainState>;
   /** Returns the member's peer id, because its name may soon belong to another key. */
-  forget(name: string, how: { owner: string; force: boolean }): Promise<{ peerId: PeerId }>;
+  forget(name: string, how: Removing): Promise<{ peerId: PeerId }>;
   /** This node stops being a member; the process ends soon after. */
-  leave(how: { owner: string; force: boolean }): Promise<void>;
+  leave(how: Removing): Promise<void>;
   pause(by: By, forMs: Ms | null): Promise<PauseState>;
   resume(): Promise<void>;
   paused(): Promise<PauseState | null>;

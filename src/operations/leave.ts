@@ -14,7 +14,7 @@ import { createMutex } from '../system/mutex.ts';
 import { type Certificate, type Role, rightsOf } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { leaveRequest, leaveSchema } from '../wire/operation-message.ts';
-import type { Operations, Reason } from './api.ts';
+import type { Operations, Reason, Removing } from './api.ts';
 
 const askTimeoutMs: Ms = 15_000;
 /** Longer than a membership change whose answer was lost can still be in progress. */
@@ -92,7 +92,7 @@ export interface OwnRemovalDeps {
   readonly isOut: (peer: PeerId) => boolean;
   readonly giveUpLeadership: () => Promise<void>;
   /** Commits a configuration without this member. */
-  readonly remove: (peer: PeerId, by: string) => Promise<void>;
+  readonly remove: (peer: PeerId, by: string, keepKey?: boolean) => Promise<void>;
 }
 
 /**
@@ -103,7 +103,7 @@ export interface OwnRemovalDeps {
 export function createOwnRemoval(
   node: Pick<Node, 'self' | 'certificate' | 'leadership' | 'mesh' | 'peers'>,
   deps: OwnRemovalDeps,
-): (how: { owner: string; force: boolean }) => Promise<void> {
+): (how: Removing) => Promise<void> {
   const { self, leadership } = node;
   const exclusive = createMutex();
   const leads = (): boolean => leadership.view().leader === self;
@@ -130,18 +130,18 @@ export function createOwnRemoval(
   }
 
   node.peers.serve(leaveRequest, 'member', async (from, body) => {
-    const { by, force = true } = decodeNodeMessage(leaveRequest, leaveSchema, body);
-    await decide(from, force, () => deps.remove(from, by));
+    const { by, force = true, keepKey } = decodeNodeMessage(leaveRequest, leaveSchema, body);
+    await decide(from, force, () => deps.remove(from, by, keepKey));
     return new Uint8Array(0);
   });
 
-  return async ({ owner: by, force }) => {
+  return async ({ owner: by, force, keepKey }) => {
     // The next leader has verified no copy yet, so a leader checks itself before the transfer.
     const judged = leads();
     if (judged) await decide(self, force, deps.giveUpLeadership);
     const { leader } = leadership.view();
     if (leader === null) throw new AgentError('no-quorum', 'no leader is known; nothing was done');
-    const body = encodeNodeMessage({ by, force: force || judged });
+    const body = encodeNodeMessage({ by, force: force || judged, ...(keepKey && { keepKey }) });
     try {
       await node.mesh.request(leader, leaveRequest, body, { timeoutMs: askTimeoutMs });
     } catch (cause) {
@@ -162,7 +162,7 @@ export interface LeaveDeps {
   readonly reasons: () => Promise<readonly Reason[]>;
   readonly custody: Pick<CaKeyHolders, 'whyKept' | 'part'>;
   /** Commits a configuration without this node. A leader transfers leadership first. */
-  readonly remove: (how: { owner: string; force: boolean }) => Promise<void>;
+  readonly remove: (how: Removing) => Promise<void>;
   readonly onLeft: () => Promise<void>;
 }
 
@@ -181,7 +181,8 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
     if (whys.length > 0) throw staying(whys);
   }
 
-  return async ({ owner, force }) => {
+  return async (how) => {
+    const { force } = how;
     const reasons = await afterRehashes(obstacles, performance.now() + (force ? 0 : rehashesMsMax));
     // The node was already forgotten, so there is nothing to remove.
     if (deps.isGone() || reasons.some(({ code }) => code === 'not-a-member')) {
@@ -191,7 +192,7 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
     const stays = deps.custody.part();
     try {
       if (!force) await mustBeSpared(reasons);
-      await deps.remove({ owner, force });
+      await deps.remove(how);
     } catch (thrown) {
       // The removal may still commit, so nobody may rely on this node's CA key until that is
       // decided. If it commits, nobody asks this node any more.

@@ -12,10 +12,12 @@ import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
 import { diskFreeBytesMin } from '../store/disk.ts';
 import { freeBytesOf } from '../system/disk-space.ts';
+import type { Command } from '../wire/command.ts';
 import type { Operations } from './api.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
 import { createNetworkKeys } from './network-keys.ts';
 import { createOperations, type OperationsDeps } from './operations.ts';
+import { createRemovalRotation, type RemovalRotationDeps } from './removal-rotation.ts';
 import { createUpdates, type UpdatesDeps } from './update/updates.ts';
 import { type WriteFactsDeps, writeFactsOf } from './write-facts.ts';
 
@@ -33,6 +35,7 @@ export interface MaintenanceDeps
   readonly replication: () => Replication | null;
   readonly need: () => Replication;
   readonly health: HealthWatch;
+  readonly exposure: RemovalRotationDeps['exposure'];
   /** Suspends the healing of daemons for this reason; null resumes it. */
   readonly suspend: (reason: string | null) => void;
   /** This node has left its cluster: the process should end. */
@@ -94,6 +97,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     },
     onRound: () => {
       networkKeys.round();
+      keyRotation.round();
       updates.round();
     },
     onFailure: (error) => deps.onFailure('drains and pause were not read', error),
@@ -111,6 +115,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     ...deps,
     maintenanceState,
     onLeft,
+    keepKey: (...how) => keyRotation.keep(...how),
     adding,
     replication: deps.need,
     writes: () =>
@@ -125,6 +130,19 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     isAlive,
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };
+  const ofKeys = {
+    query,
+    catchUp: async (): Promise<void> => {
+      await node.replica.read(proposeTimeoutMs);
+      await node.syncCatalog();
+    },
+    commit: async (command: Command): Promise<void> => {
+      const result = await node.replica.proposer.propose(command, proposeOptions);
+      if (!result.ok) throw new AgentError(result.code, result.detail);
+    },
+    mayDecide: (): boolean => node.replica.mayAct() !== null && maintenanceState.pause() === null,
+    onFailure: deps.onFailure,
+  };
   const networkKeys = createNetworkKeys({
     clusterId: node.trust.clusterId,
     ring: node.networkKeys,
@@ -135,18 +153,23 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       const { departed = [] } = node.directory.configuration();
       return departed.findLast(({ peerId }) => !node.directory.isMember(peerId))?.peerId ?? null;
     },
-    query,
-    catchUp: async () => {
-      await node.replica.read(proposeTimeoutMs);
-      await node.syncCatalog();
-    },
-    commit: async (command) => {
-      const result = await node.replica.proposer.propose(command, proposeOptions);
-      if (!result.ok) throw new AgentError(result.code, result.detail);
-    },
-    mayDecide: () => node.replica.mayAct() !== null && maintenanceState.pause() === null,
+    ...ofKeys,
     event,
-    onFailure: deps.onFailure,
+  });
+  const keyRotation = createRemovalRotation({
+    ...ofKeys,
+    keys: networkKeys,
+    exposure: deps.exposure,
+    peerOf: (asked) => {
+      const { members, departed = [] } = node.directory.configuration();
+      const all = [...members, ...departed.toReversed()];
+      return all.find(({ name, peerId }) => [name, peerId].includes(asked))?.peerId ?? null;
+    },
+    hasOlderKeys: () => node.networkKeys.report().accepts.length > 1,
+    isSupported: () => deps.features.has('removal-rotation'),
+    isPaused: () => maintenanceState.pause() !== null,
+    nowMs: () => clock.now().monoMs,
+    wallMs: () => clock.wallMs(),
   });
   const updates = createUpdates({
     node,
@@ -160,5 +183,6 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     onFailure: deps.onFailure,
   });
   const { passedTrial } = updates;
-  return { operations: { ...operations, networkKeys, updates }, maintenanceState, passedTrial };
+  const all = { ...operations, networkKeys, keyRotation, updates };
+  return { operations: all, maintenanceState, passedTrial };
 }

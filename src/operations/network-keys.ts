@@ -20,6 +20,7 @@ import type { HealthGossip } from '../wire/health-record.ts';
 import { changesSecret, keyRandomBytes, markedKey } from '../wire/key-marks.ts';
 import { networkKeyFingerprint } from '../wire/network-key.ts';
 import type { NetworkKeyFollower, NetworkKeyOperations, NetworkKeysState } from './api.ts';
+import { removalOwner } from './removal-rotation.ts';
 
 export interface NetworkKeysDeps {
   readonly clusterId: string;
@@ -200,7 +201,8 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
   async function decide(): Promise<void> {
     const state = await show();
     if (state.next === null || behind(state).some(runs)) return;
-    await send(state.next, 'leader', true);
+    const owner = state.keys.find(({ fingerprint }) => fingerprint === state.next)?.by;
+    await send(state.next, owner === removalOwner ? owner : 'leader', true);
   }
 
   return {

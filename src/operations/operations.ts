@@ -24,6 +24,7 @@ import type { EmitEvent } from '../wire/event.ts';
 import type {
   By,
   DrainState,
+  KeyRotationOperations,
   Operations,
   PauseState,
   SafeToStop,
@@ -76,6 +77,7 @@ export interface OperationsDeps {
   readonly adding: () => Promise<number>;
   /** Records in the folder that this node has left, and ends the process. */
   readonly onLeft: () => Promise<void>;
+  readonly keepKey: KeyRotationOperations['keep'];
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -93,7 +95,7 @@ export interface ForgetDeps {
   readonly isAlive: (peer: PeerId) => boolean;
   readonly custody: Pick<CaKeyHolders, 'whyLost'>;
   /** Commits a configuration without this member. */
-  readonly remove: (peer: PeerId, owner: string) => Promise<void>;
+  readonly remove: (peer: PeerId, owner: string, keepKey?: boolean) => Promise<void>;
 }
 
 /**
@@ -114,19 +116,22 @@ export function createForget(deps: ForgetDeps): Operations['forget'] {
     throw new AgentError('conflict', text);
   }
 
-  return async (name, { owner, force }) => {
+  return async (name, { owner, force, keepKey }) => {
     const peer = deps.peerOf(name);
     if (peer === deps.self)
       throw new AgentError('conflict', `${name} is this node: use leave, it is alive`);
     if (!force) await mustBeSpared(name, peer);
-    await deps.remove(peer, owner);
+    await deps.remove(peer, owner, keepKey);
     return { peerId: peer };
   };
 }
 
-export function createOperations(
-  deps: OperationsDeps,
-): Omit<Operations, 'networkKeys' | 'updates'> & { releaseUnusedReservation(): void } {
+export function createOperations(deps: OperationsDeps): Omit<
+  Operations,
+  'networkKeys' | 'keyRotation' | 'updates'
+> & {
+  releaseUnusedReservation(): void;
+} {
   const { node, clock, maintenanceState } = deps;
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
@@ -194,7 +199,8 @@ export function createOperations(
   }
 
   /** Commits a configuration without `peer`. */
-  async function remove(peer: PeerId, how: 'left' | 'forgotten', by: string): Promise<void> {
+  async function remove(peer: PeerId, how: 'left' | 'forgotten', by: string, keepKey = false) {
+    await deps.keepKey(peer, keepKey);
     const change = { type: 'forget' as const, peerId: peer, how, by, atMs: clock.wallMs() };
     await replica.reconfigure(change, reconfigureTimeoutMs);
     deps.event('member-removed', { node: directory.nameOf(peer), peerId: peer, how, by });
@@ -318,7 +324,7 @@ export function createOperations(
       isAlive: deps.isAlive,
       custody: node.custody,
       peerOf: (name) => memberNamed(name).peer,
-      remove: (peer, owner) => remove(peer, 'forgotten', owner),
+      remove: (peer, ...how) => remove(peer, 'forgotten', ...how),
     }),
     leave: createLeave({
       isGone: () => leadership.denied() || node.removal() !== null || isOut(self),
@@ -328,7 +334,7 @@ export function createOperations(
         reasons: againstLeaving,
         isOut,
         giveUpLeadership,
-        remove: (peer, by) => remove(peer, 'left', by),
+        remove: (peer, ...how) => remove(peer, 'left', ...how),
       }),
       onLeft: deps.onLeft,
     }),

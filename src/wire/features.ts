@@ -61,6 +61,8 @@ const features = {
   locks: { release: '0.7', what: 'a lock can be taken' },
   // Spend the token at its first use, and ignore its rank.
   'token-terms': { release: '0.7', what: 'a join token can have several uses or a rank' },
+  // Remove a machine without a word of the rotation, and with no way to postpone it.
+  'removal-rotation': { release: '0.8', what: 'a removal rotates the network key' },
   // Answer a write before it has its copies, and be unable to accept a stop that makes writes fail.
   'awaited-writes': { release: '0.8', what: 'a write waits for its copies' },
 } as const satisfies Record<string, { release: Release; what: string }>;

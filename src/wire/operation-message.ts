@@ -96,5 +96,6 @@ export const leaveSchema = z.looseObject({
   by: z.string().max(128),
   /** false: leave only if no pin depends on it. Older versions omit it and check beforehand. */
   force: z.boolean().optional(),
+  keepKey: z.boolean().optional(),
 });
 export type Leave = z.infer<typeof leaveSchema>;

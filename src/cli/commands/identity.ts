@@ -9,7 +9,7 @@ import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
 import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';
-import { shutOutText } from '../shut-out-text.ts';
+import { keepKeyFlags, keepKeyOf, shutOutText } from '../shut-out-text.ts';
 import { firstOf, tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 
@@ -128,12 +128,15 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .description('remove a member and refuse its key permanently')
     .argument('<name>', 'name or peer id of a current or former member')
     .option('--reason <text>', 'reason to record')
+    .option(...keepKeyFlags)
     .action(
-      act(async ({ client, args: [name = ''], options, print }) => {
-        const body = { reason: options.reason as string | undefined };
+      act(async (context) => {
+        const { client, args, options, print } = context;
+        const [name = ''] = args;
+        const body = { reason: options.reason as string | undefined, keepKey: keepKeyOf(context) };
         const done = await client.revokeMember({ name, body });
         const removed = `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`;
-        print(done, () => removed + wrapText(shutOutText()));
+        print(done, () => removed + wrapText(shutOutText(done)));
       }),
     );
 }

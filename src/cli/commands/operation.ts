@@ -22,7 +22,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
-import { shutOutText } from '../shut-out-text.ts';
+import { keepKeyFlags, keepKeyOf, shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 
@@ -177,20 +177,23 @@ const isSettled = ({ safe, reasons }: SafeToStop): boolean =>
 const untilSafe = async (ask: () => Promise<SafeToStop>, limitMs: number): Promise<SafeToStop> =>
   askUntil(await ask(), { ask, done: isSettled, limitMs });
 
-async function leave({ client: agents, options, print }: Context): Promise<void> {
+async function leave(context: Context): Promise<void> {
+  const { client: agents, options, print } = context;
   const client = await firstAnswering(agents);
   const { drain: drains = false, force = false } = options as { drain?: boolean; force?: boolean };
   const { name, role } = (await client.getStatus()).node;
   // A leecher cannot be drained; copies from an earlier role are moved automatically.
   if (drains && role === 'leecher') await untilSafe(() => client.getSafeToStop(), drainMsDefault);
   const undrains = drains && role !== 'leecher' && (await drainToLeave(client, name));
-  const body = { force, owner: userAtHost() };
+  const body = { force, owner: userAtHost(), keepKey: keepKeyOf(context) };
   const done = await client.leaveCluster({ body }).catch(async (thrown: unknown) => {
     const refused =
       thrown instanceof ClientError && thrown.problem && thrown.code !== 'outcome-unknown';
     throw undrains && refused ? await stay(client, name, thrown) : thrown;
   });
-  print(done, () => `${name} has left the cluster; its agent is stopping\n`);
+  const rest = 'Its data folder and its kubo keep the content that they have, until you delete it.';
+  const more = wrapText(`${rest}\n${shutOutText(done)}`);
+  print(done, () => `${name} has left the cluster; its agent is stopping\n${more}`);
 }
 
 async function pause({ client, options, print }: Context): Promise<void> {
@@ -238,13 +241,16 @@ async function safeToStop({ client: agents, options, print, json }: Context): Pr
   print(answer, () => wrapText(`this node may stop${isReserved ? turn : ''}\n${short}`));
 }
 
-async function forget({ client, args: [name = ''], options, print }: Context): Promise<void> {
+async function forget(context: Context): Promise<void> {
+  const { client, args, options, print } = context;
+  const [name = ''] = args;
   // The count only adds a warning, and an agent of release 0.1.0 does not have the route.
   const loss = await client.whatIf({ lose: [name] }).catch(() => null);
   const done = await client.forgetMember({
     name,
     owner: userAtHost(),
     force: options.force === true,
+    keepKey: keepKeyOf(context),
   });
   const lost = loss?.pinsLost
     ? `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
@@ -254,7 +260,7 @@ async function forget({ client, args: [name = ''], options, print }: Context): P
   const more =
     'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
     `also, on a master: \`${programText()} revoke ${done.peerId}\``;
-  print(done, () => wrapText(`${name} is forgotten\n${lost}${more}\n${shutOutText()}`));
+  print(done, () => wrapText(`${name} is forgotten\n${lost}${more}\n${shutOutText(done)}`));
 }
 
 function addMemberCommands(program: Command, act: Act): void {
@@ -290,12 +296,14 @@ function addMemberCommands(program: Command, act: Act): void {
     .description('remove this node from the cluster and stop its agent')
     .option('--drain', 'drain the node first')
     .option('--force', 'leave even if quorum or copies depend on this node')
+    .option(...keepKeyFlags)
     .action(act(leave));
   program
     .command('forget')
     .description('remove a member that is permanently gone (if it is untrusted, use revoke)')
     .argument('<name>', 'the member')
     .option('--force', 'remove it even if it is alive or holds the last CA key')
+    .option(...keepKeyFlags)
     .action(act(forget));
 }
 

@@ -7,7 +7,7 @@ import type { TokenReport } from '../../node/trust/api.ts';
 import { rankWithinMax, roles } from '../../wire/member.ts';
 import { tokenUsesMax } from '../../wire/shared-token.ts';
 import type { Agent } from '../agent.ts';
-import { orDuration } from '../server/fields.ts';
+import { keepsKey, orDuration } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/, {
@@ -127,7 +127,12 @@ export function createIdentityRoutes(agent: Pick<Agent, 'operations' | 'identity
       summary: 'Forgets a member, by name or peer id, and refuses its key; only a master can',
       access: 'write',
       params: z.object({ name: z.string().min(1).max(128) }),
-      body: z.strictObject({ reason: z.string().max(200).optional() }).nullish(),
+      body: z
+        .strictObject({
+          reason: z.string().max(200).optional(),
+          keepKey: z.boolean().optional().describe(keepsKey),
+        })
+        .nullish(),
       answers: {
         200: {
           description: 'Revoked',
@@ -137,8 +142,12 @@ export function createIdentityRoutes(agent: Pick<Agent, 'operations' | 'identity
         409: { description: 'It leads, or several keys have had that name: give the peer id' },
       },
       handle: async ({ params, body }) => {
-        const { name, peerId } = await agent.identity().revoke(params.name, body?.reason ?? '');
-        return { revoked: name, peerId };
+        const { keyRotation } = agent.operations;
+        const { reason = '', keepKey = false } = body ?? {};
+        await keyRotation.keep(params.name, keepKey);
+        const { name, peerId } = await agent.identity().revoke(params.name, reason);
+        const outlook = await keyRotation.outlook({ peerId, isRevoked: true, keepKey });
+        return { revoked: name, peerId, keyRotation: outlook };
       },
     }),
   ];

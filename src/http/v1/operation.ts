@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { ProblemError } from '../../base/problem-error.ts';
 import { stopTurnMsMax } from '../../wire/operation-command.ts';
 import type { Agent } from '../agent.ts';
-import { limit, orDuration, wholeNumber } from '../server/fields.ts';
+import { keepsKey, limit, orDuration, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const name = z.object({ name: z.string().min(1).max(128) });
@@ -95,7 +95,7 @@ function leadershipRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   ];
 }
 
-function memberRoutes(agent: Pick<Agent, 'operations'>): Route[] {
+function memberRoutes(agent: Pick<Agent, 'operations' | 'peerId'>): Route[] {
   return [
     route({
       operationId: 'getDrain',
@@ -137,7 +137,11 @@ function memberRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       summary: 'Forgets a member that is gone for good; it stays gone until it joins anew',
       access: 'write',
       params: name,
-      query: z.strictObject({ force: z.stringbool().default(false), owner }),
+      query: z.strictObject({
+        force: z.stringbool().default(false),
+        owner,
+        keepKey: z.stringbool().optional().describe(keepsKey),
+      }),
       answers: {
         200: { description: 'Forgotten', schema: 'Forgotten' },
         409: { description: 'It is alive, this node, or the last that has the CA key' },
@@ -145,7 +149,12 @@ function memberRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       },
       handle: async ({ params, query }) => {
         const { peerId } = await agent.operations.forget(params.name, query);
-        return { ...done, peerId };
+        const removal = { peerId, isRevoked: false, keepKey: query.keepKey };
+        return {
+          ...done,
+          peerId,
+          keyRotation: await agent.operations.keyRotation.outlook(removal),
+        };
       },
     }),
     route({
@@ -154,16 +163,25 @@ function memberRoutes(agent: Pick<Agent, 'operations'>): Route[] {
       url: '/v1/leave',
       summary: 'This node stops being a member; its process ends soon after',
       access: 'local-write',
-      body: z.strictObject({ force: z.boolean().default(false), owner }).nullish(),
+      body: z
+        .strictObject({
+          force: z.boolean().default(false),
+          owner,
+          keepKey: z.boolean().optional().describe(keepsKey),
+        })
+        .nullish(),
       answers: {
-        200: { description: 'It has left', schema: 'Done' },
+        200: { description: 'It has left', schema: 'Left' },
         409: {
           description: 'Quorum, copies, the CA key or leadership depend on this node',
         },
       },
       handle: async ({ body }) => {
+        // Asked first, because the agent stops once it has left.
+        const removal = { peerId: agent.peerId() ?? '', isRevoked: false, keepKey: body?.keepKey };
+        const keyRotation = await agent.operations.keyRotation.outlook(removal);
         await agent.operations.leave(body ?? { force: false, owner: someone.owner });
-        return done;
+        return { ...done, keyRotation };
       },
     }),
   ];
@@ -277,7 +295,7 @@ function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   ];
 }
 
-export const createOperationRoutes = (agent: Pick<Agent, 'operations'>): Route[] => [
+export const createOperationRoutes = (agent: Pick<Agent, 'operations' | 'peerId'>): Route[] => [
   ...leadershipRoutes(agent),
   ...memberRoutes(agent),
   ...clusterRoutes(agent),

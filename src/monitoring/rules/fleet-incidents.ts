@@ -7,7 +7,7 @@ import type { Removal } from '../../wire/removal-message.ts';
 
 type Incident = Answer<'Incident'>;
 
-/** The names of the forgotten and revoked machines, by what they know. */
+/** The names of the removed machines, by what they know. */
 export interface Exposure {
   readonly ofKey: readonly string[];
   /** The machines that know ipfs-cluster's secret, but not the network key. */
@@ -15,6 +15,8 @@ export interface Exposure {
   readonly shutOut: readonly string[];
   /** The fingerprint of the network key that this node sends. */
   readonly key: string;
+  /** Why the leader leaves a rotation to the operator. */
+  readonly obstacle?: string | null;
 }
 
 export interface FleetSituation {
@@ -53,14 +55,17 @@ const turnsOverdue = (situation: FleetSituation): Incident[] =>
 /** A rotation has run once no running member has a daemon on the previous key. */
 function keysKnown(situation: FleetSituation): Incident[] {
   if (!situation.exposure) return [];
-  const { ofKey, ofSecret, shutOut, key } = situation.exposure;
+  const { ofKey, ofSecret, shutOut, key, obstacle } = situation.exposure;
   const incident = (text: string, nodes: readonly string[] = []): Incident[] => [
     { ...warning, code: 'keys-exposed', nodes, text },
   ];
+  const byLeader = obstacle
+    ? `The leader does not rotate the key, because ${obstacle}.`
+    : 'The leader rotates the key, except in a pause, in an upgrade or after --keep-key.';
   if (ofKey.length > 0)
     return incident(
       `The daemons of the removed ${some(ofKey)} can still connect to the fleet's, and read new ` +
-        `content. Run ${rotate} to shut them out.`,
+        `content. ${byLeader} Run ${rotate} to shut them out now.`,
     );
   if (ofSecret.length > 0)
     return incident(

@@ -1,6 +1,7 @@
 /** Join tokens, roles, the CA's keys and the network keys. */
 import { z } from 'zod';
 import { MemberState, Role } from './cluster.ts';
+import { KeyRotation } from './operations.ts';
 import { flag, int, rank, text, texts, time } from './parts.ts';
 
 const joinToken = {
@@ -34,7 +35,11 @@ export const RoleChange = z.object({
   /** The member was the leader and transferred leadership first. */
   handedOver: flag,
 });
-export const Revocation = z.object({ revoked: text, peerId: text });
+export const Revocation = z.object({
+  revoked: text,
+  peerId: text,
+  keyRotation: KeyRotation.optional(),
+});
 
 export const Authorities = z.object({
   authorities: z.array(

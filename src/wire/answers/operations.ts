@@ -4,7 +4,15 @@ import { Leadership, Role } from './cluster.ts';
 import { flag, int, number, text, texts, time } from './parts.ts';
 
 export const Done = z.object({ done: z.literal(true) });
-export const Forgotten = Done.extend({ peerId: text });
+/** What becomes of the network key, which a removed machine knows. */
+export const KeyRotation = z.object({
+  state: z
+    .enum(['due', 'kept', 'blocked', 'needless'])
+    .describe('`due`: the leader rotates it. `needless`: the key opens nothing to that machine'),
+  why: text.nullable().describe('Why it is `blocked`'),
+});
+export const Left = Done.extend({ keyRotation: KeyRotation.optional() });
+export const Forgotten = Left.extend({ peerId: text });
 
 /** A member that may lead, with its own current answer on whether it can. */
 export const Candidate = z.object({

@@ -153,6 +153,7 @@ function leaderOfThree() {
   createOperations({
     node,
     event: () => undefined,
+    keepKey: async () => undefined,
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 },
     maintenanceState: { read: async () => ({ drains: [], stopping: null }) },
     replication: () => ({

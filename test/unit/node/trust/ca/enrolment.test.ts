@@ -65,7 +65,7 @@ async function setUp() {
       if (command.type === 'token.put') grant = command.grant;
       return { ok: true, index: 1, version: 1, value: { grant } };
     },
-    tokens: async () => [{ id: made.id, grant, expiresAtMs: issuedMs, usedBy: null }],
+    tokens: async () => [{ id: made.id, grant, expiresAtMs: issuedMs, usedBy: null, madeIndex: 1 }],
     // As the log brings it, which may be later than the token's use.
     catchUp: () => trust.follow(statements, revoked),
   } as Partial<EnrolmentDeps> as EnrolmentDeps);
