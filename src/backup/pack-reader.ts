@@ -9,7 +9,6 @@ import { carSections } from '../content/formats/car-sections.ts';
 import { linksOf } from '../content/formats/dag.ts';
 import { walkKey } from '../content/formats/dag-walk.ts';
 import { blockBytesMax } from '../content/stores/block-source.ts';
-import { swept } from '../system/buffer-sweeper.ts';
 import {
   chunkBytes,
   headBytesMax,
@@ -18,7 +17,8 @@ import {
   type Payload,
   sealedChunkBytes,
   sealedChunks,
-} from './age.ts';
+} from '../system/age.ts';
+import { swept } from '../system/buffer-sweeper.ts';
 import type { Generation, PackId } from './layout.ts';
 import { blockKinds, type IndexEntry, type PackIndex } from './pack-index.ts';
 import { packHeader } from './pack-writer.ts';

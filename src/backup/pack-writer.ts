@@ -10,7 +10,7 @@ import { carHeader, sectionHead } from '../content/formats/car-file.ts';
 import { dagPbCode } from '../content/formats/cid-text.ts';
 import { cidOfWalkKey, type WalkKey } from '../content/formats/dag-walk.ts';
 import { blockBytesMax } from '../content/stores/block-source.ts';
-import { createEncryptor, type Encryptor } from './age.ts';
+import { createEncryptor, type Encryptor } from '../system/age.ts';
 import { type BlockIndex, type BlockLocation, blobOf } from './block-index.ts';
 import { type Generation, newPackId, type PackId } from './layout.ts';
 import { type BlockKind, blockKinds, type IndexEntry, writeIndex } from './pack-index.ts';

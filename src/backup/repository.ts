@@ -10,14 +10,15 @@ import { buffer } from 'node:stream/consumers';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import type { z } from 'zod';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { parseStoredJson } from '../system/stored-file.ts';
 import {
   decrypted,
   encrypted,
   passphraseIdentity,
   passphraseRecipient,
+  typedForm,
   workFactorDefault,
-} from './age.ts';
+} from '../system/age.ts';
+import { parseStoredJson } from '../system/stored-file.ts';
 import { type Generation, keyPath, listGenerations } from './layout.ts';
 import type { Target } from './targets/api.ts';
 import { isTempFile } from './targets/folder.ts';
@@ -48,13 +49,6 @@ export const isLoss = (thrown: unknown): thrown is AgentError =>
 export function nullIfLost(thrown: unknown): null {
   if (isLoss(thrown)) return null;
   throw thrown;
-}
-
-/** `age` reads a passphrase from the terminal. Bytes that can't be typed count as hex digits. */
-export function typedForm(passphrase: Uint8Array): string {
-  const bytes = Buffer.from(passphrase);
-  const isText = isUtf8(bytes) && !/\p{Cc}/u.test(bytes.toString());
-  return bytes.toString(isText ? 'utf8' : 'hex');
 }
 
 export const readRaw = (target: Target, path: string): Promise<Buffer | null> =>

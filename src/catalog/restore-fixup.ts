@@ -9,11 +9,13 @@
 import type { StatementSync } from 'node:sqlite';
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
-import { encode as encodeCbor } from '../wire/cbor.ts';
+import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
+import { above } from '../wire/reserved-keys.ts';
 import { dropIndexRow } from './apply-index.ts';
 import { clusterScope } from './apply-operations.ts';
 import { clusterPinRows } from './cluster-pins.ts';
 import type { IndexRow, PinRow, TombstoneRow } from './schema.ts';
+import { suspendables } from './suspension.ts';
 import type { Tables } from './tables.ts';
 
 /** A new value for an existing row of the shared index. The row keeps its version and its time. */
@@ -28,6 +30,8 @@ export interface RestoreFixup {
   readonly endsAtMsMin: Ms;
   /** Whether to clear the cluster-wide pause too. */
   readonly endsPause: boolean;
+  /** Whether to suspend all that opens content to others (suspension.ts). */
+  readonly suspends?: boolean;
   /** The rows that held only for the old cluster, such as secrets that were encrypted for it. */
   readonly rewrites?: readonly RowRewrite[];
 }
@@ -43,10 +47,20 @@ function* leaving<R>(statement: StatementSync, ...args: (number | string)[]): Ge
   }
 }
 
+function suspendAll({ index }: Tables): void {
+  const ofRange = index.select('WHERE type = ? AND key > ? AND key < ?');
+  for (const { range, suspend } of suspendables)
+    for (const row of ofRange.all(range.index, range.prefix, above(range.prefix))) {
+      const old = row as unknown as IndexRow;
+      const value = suspend(decodeCbor(old.value) as object);
+      if (value !== null) index.put({ ...old, value: encodeCbor(value) }, old);
+    }
+}
+
 /** Returns the number of pins whose expiry was postponed. */
 export function fixUpAfterRestore(
   tables: Tables,
-  { endsAtMsMin, endsPause, rewrites = [] }: RestoreFixup,
+  { endsAtMsMin, endsPause, suspends = false, rewrites = [] }: RestoreFixup,
 ): number {
   const { tombstones, pins, pauses, counters } = tables;
   const page = `cid LIMIT ${pageRows}`;
@@ -72,5 +86,6 @@ export function fixUpAfterRestore(
     const old = present(tables.index.get(index, key), 'the row to rewrite');
     tables.index.put({ ...old, value: encodeCbor(value) }, old);
   }
+  if (suspends) suspendAll(tables);
   return prolonged;
 }

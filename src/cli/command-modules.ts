@@ -30,6 +30,7 @@ const connecting: Modules<(program: Command, act: Act) => void> = {
   name: async () => (await import('./commands/name.ts')).addNameCommands,
   sync: async () => (await import('./commands/sync.ts')).addSyncCommand,
   public: async () => (await import('./commands/public.ts')).addPublicCommand,
+  suspended: async () => (await import('./commands/suspended.ts')).addSuspendedCommand,
   share: async () => (await import('./commands/share.ts')).addShareCommands,
   search: async () => (await import('./commands/search.ts')).addSearchCommand,
   graph: async () => (await import('./commands/graph.ts')).addGraphCommands,

@@ -52,7 +52,7 @@ export const topics: readonly Topic[] = [
     name: 'backups',
     heading: 'Back up and recover',
     summary: 'back up, restore, and recover a node or the quorum',
-    commands: 'backup restore repair recover rejoin support-bundle',
+    commands: 'backup restore suspended repair recover rejoin support-bundle',
   },
   {
     name: 'more',

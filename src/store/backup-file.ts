@@ -3,12 +3,12 @@
  * then the SHA-256 of everything before it. The parts are the header, optionally the sealed IPNS
  * keys, the chunks of the catalog snapshot, optionally the blocks as CAR, and an end with the
  * lengths and hashes of the last two. A backup can be streamed while it is written, and is trusted
- * only after it has been read completely.
+ * only after it has been read completely. With a passphrase, all of it is inside an age file.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { z } from 'zod';
@@ -20,6 +20,7 @@ import { diskError } from './disk.ts';
 import { storedMetaSchema } from './start-position.ts';
 
 const magic = Buffer.from('BWBACK1\n', 'latin1');
+const ageMagic = 'age-encryption.org/v1\n';
 const headBytes = 5;
 const hashBytes = 32;
 const partBytesMax = 1024 * 1024;
@@ -192,21 +193,58 @@ interface Part {
   readonly offset: number;
 }
 
+/** A backup file, which can be read several times. */
+interface Source {
+  readonly path: string;
+  readonly isEncrypted: boolean;
+  bytes(): AsyncIterable<Uint8Array>;
+}
+
+/** The same backup as an age file, which `age -d` opens with the passphrase. */
+export async function encryptBackup(
+  backup: AsyncIterable<Uint8Array>,
+  passphrase: Uint8Array,
+): Promise<AsyncIterable<Uint8Array>> {
+  const age = await import('../system/age.ts');
+  const recipient = age.passphraseRecipient(age.typedForm(passphrase), age.workFactorDefault);
+  return age.encrypted(recipient, backup);
+}
+
+/** Throws `forbidden` if the file is encrypted, and the passphrase is missing or wrong. */
+async function sourceOf(path: string, passphrase: Uint8Array | undefined): Promise<Source> {
+  const stored = (): AsyncIterable<Buffer> => createReadStream(path, { highWaterMark: 256 * 1024 });
+  const head = await buffer(createReadStream(path, { end: 1023 }));
+  if (!head.toString('latin1').startsWith(ageMagic))
+    return { path, isEncrypted: false, bytes: stored };
+  if (passphrase === undefined)
+    throw new AgentError('forbidden', `${path} is encrypted: give --key-file or --ask-passphrase`);
+  const age = await import('../system/age.ts');
+  const payload = await age.openHead(age.passphraseIdentity(age.typedForm(passphrase)), head);
+  if (payload === null)
+    throw new AgentError(
+      'forbidden',
+      `this passphrase or key file does not open ${path}, or its first bytes are damaged; ` +
+        'nothing was changed',
+    );
+  const bytes = () => age.decryptedPayload(payload, stored(), `backup ${path}`);
+  return { path, isEncrypted: true, bytes };
+}
+
 /** Cuts the file into parts; the last `hashBytes` are compared with what was read. */
-async function* partsOf(path: string): AsyncGenerator<Part> {
+async function* partsOf({ path, bytes: read }: Source): AsyncGenerator<Part> {
   const damaged = (what: string, offset: number) =>
     new AgentError('damaged', `backup ${path}: ${what} at offset ${offset}`);
-  const { size } = await stat(path);
-  const end = size - hashBytes;
-  if (end < magic.length) throw damaged('it is too short to be a backup', 0);
   const whole = createHash('sha256');
+  /** The last bytes so far, which may be the file's hash. */
+  let tail: Buffer = Buffer.alloc(0);
   let rest: Buffer = Buffer.alloc(0);
   let at = 0;
   let begun = false;
-  const source = createReadStream(path, { end: end - 1, highWaterMark: 256 * 1024 });
-  for await (const chunk of source as AsyncIterable<Buffer>) {
-    whole.update(chunk);
-    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+  for await (const chunk of read()) {
+    const joined = Buffer.concat([rest, tail, chunk]);
+    const end = Math.max(rest.length, joined.length - hashBytes);
+    whole.update(joined.subarray(rest.length, end));
+    [rest, tail] = [joined.subarray(0, end), joined.subarray(end)];
     if (!begun && rest.length >= magic.length) {
       if (!rest.subarray(0, magic.length).equals(magic)) throw damaged('no backup header', 0);
       rest = rest.subarray(magic.length);
@@ -223,15 +261,13 @@ async function* partsOf(path: string): AsyncGenerator<Part> {
       at += headBytes + length;
     }
   }
+  if (!begun) throw damaged('it is too short to be a backup', 0);
   if (rest.length > 0) throw damaged(`${rest.length} bytes after the last part`, at);
-  const stored = await buffer(createReadStream(path, { start: end }));
-  if (!whole.digest().equals(stored))
-    throw damaged('the SHA-256 over the file does not match', end);
+  if (!whole.digest().equals(tail)) throw damaged('the SHA-256 over the file does not match', at);
 }
 
-/** The CAR of a backup that has blocks, read in place. */
-export async function* blocksIn(path: string): AsyncGenerator<Uint8Array> {
-  for await (const { letter, bytes } of partsOf(path)) if (letter === 'B') yield bytes;
+async function* blocksIn(source: Source): AsyncGenerator<Uint8Array> {
+  for await (const { letter, bytes } of partsOf(source)) if (letter === 'B') yield bytes;
 }
 
 /** Hashes one section of the backup and writes it to its own file, unless `path` is null. */
@@ -277,12 +313,13 @@ function createSection(path: string | null) {
 type Section = ReturnType<typeof createSection>;
 
 /** Passes each part to its section, and checks both sections' hashes against the end part. */
-async function readInto(path: string, catalog: Section, blocks: Section) {
+async function readInto(source: Source, catalog: Section, blocks: Section) {
+  const { path } = source;
   const damaged = (what: string) => new AgentError('damaged', `backup ${path}: ${what}`);
   let header: BackupHeader | null = null;
   let end: BackupEnd | null = null;
   const keyParts: Buffer[] = [];
-  for await (const { letter, bytes, offset } of partsOf(path)) {
+  for await (const { letter, bytes, offset } of partsOf(source)) {
     const where = `backup ${path}: the part at offset ${offset}`;
     if (end !== null) throw damaged(`a part after its end at offset ${offset}`);
     if (header === null) {
@@ -315,6 +352,9 @@ export interface ExtractedBackup {
   readonly keys: SealedKeys | null;
   readonly catalogPath: string;
   readonly blocksPath: string | null;
+  readonly isEncrypted: boolean;
+  /** The CAR of a backup that has blocks, read in place. */
+  blocks(): AsyncIterable<Uint8Array>;
 }
 
 /**
@@ -324,15 +364,19 @@ export interface ExtractedBackup {
 export async function extractBackup(
   path: string,
   dir: string,
-  { withBlocks = true } = {},
+  how: { readonly withBlocks?: boolean; readonly passphrase?: Uint8Array | undefined } = {},
 ): Promise<ExtractedBackup> {
+  const { withBlocks = true, passphrase } = how;
+  const source = await sourceOf(path, passphrase);
   const [catalogPath, blocksPath] = [`${dir}/catalog.snapshot`, `${dir}/blocks.car`];
   const catalog = createSection(catalogPath);
   const blocks = createSection(withBlocks ? blocksPath : null);
-  const { header, end, keys } = await readInto(path, catalog, blocks).finally(() =>
+  const { header, end, keys } = await readInto(source, catalog, blocks).finally(() =>
     Promise.all([catalog.close(), blocks.close()]),
   );
   const hasBlocks = end.blocks !== null && withBlocks;
   if (!hasBlocks) await rm(blocksPath, { force: true });
-  return { header, end, keys, catalogPath, blocksPath: hasBlocks ? blocksPath : null };
+  const paths = { catalogPath, blocksPath: hasBlocks ? blocksPath : null };
+  const { isEncrypted } = source;
+  return { header, end, keys, ...paths, isEncrypted, blocks: () => blocksIn(source) };
 }

@@ -1,6 +1,7 @@
 /** Cluster-wide API tokens: their scopes, their text, and the reserved index row of each. */
 import { z } from 'zod';
 import { privatePrefixes } from './reserved-keys.ts';
+import { defineRow } from './row.ts';
 
 /** Each scope includes those before it. */
 export const scopes = ['read', 'write', 'admin'] as const;
@@ -49,7 +50,12 @@ export const apiTokenRow = z.looseObject({
   revokedBy: z.string().nullable(),
   /** Set if it is an S3 key too: the id of the seed that its secret derives from. */
   s3Seed: z.string().optional(),
+  /** Set by a restore, until an operator resumes the token. */
+  isSuspended: z.boolean().optional(),
   /** By the CA. Only admin tokens have it, and they count only with it. */
   signature: z.string().optional(),
 });
 export type ApiTokenRow = z.infer<typeof apiTokenRow>;
+
+/** A row that this release cannot read grants nothing. */
+export const tokenRows = defineRow(apiTokenRows.prefix, apiTokenRow);

@@ -36,6 +36,8 @@ const shareRow = z.looseObject({
   expiresAtMs: wallMs,
   /** The row stays until the leader has released its holds. */
   isRemoved: z.boolean(),
+  /** Set by a restore, until an operator resumes the share. */
+  isSuspended: z.boolean().optional(),
 });
 export type ShareRow = z.infer<typeof shareRow>;
 

@@ -65,6 +65,7 @@ const changes: Readonly<Record<string, string>> = {
   'POST /v1/authority/rotate': 'Replace the CA key',
   'POST /v1/authority/retire': 'Retire the earlier CA keys',
   'GET /v1/s3-seed': 'Export the seed of the S3 keys',
+  'POST /v1/suspended/resume': 'Resume what a restore has suspended',
   'GET /v1/backup': 'Download a backup',
   'PUT /v1/backup/holds/{id}': 'Hold copies for the backup {id}',
   'DELETE /v1/backup/holds/{id}': 'End the hold of the backup {id}',

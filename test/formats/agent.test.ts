@@ -115,6 +115,17 @@ async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchang
   await expectSameAnswers(cluster, exchanges);
 }
 
+/** A restore has suspended the tokens, the shares and what was public. */
+async function expectAnswersOnceResumed(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
+  cluster.start(name);
+  await cluster.leader();
+  await cluster.runs(name, 'ipfs');
+  const words = ['suspended', '--resume-all', '--data', cluster.node(name).data];
+  const resumed = await runCommand(cluster.program, words);
+  expect(resumed.exit, resumed.err).toBe(0);
+  await expectSameAnswers(cluster, exchanges);
+}
+
 async function expectSameAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
   for (const { status, answer, ...asked } of exchanges) {
     const request = { ...asked, token: asked.token || cluster.token(name) };
@@ -268,7 +279,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];
         const restored = await runCommand(cluster.program, words, { env });
         expect(restored.exit, restored.err).toBe(0);
-        await expectAnswers(cluster, backedUp.map(underNewCa).map(withoutKeyState));
+        await expectAnswersOnceResumed(cluster, backedUp.map(underNewCa).map(withoutKeyState));
         if (federation !== undefined) await expectPinsOutlastService(cluster, federation);
       });
 
@@ -344,7 +355,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
           s3KeysRestored: 'included',
           problems: [],
         });
-        await expectAnswers(cluster, backedUp.map(underNewCa));
+        await expectAnswersOnceResumed(cluster, backedUp.map(underNewCa));
         if (federation !== undefined) await expectPinsOutlastService(cluster, federation);
         await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
       });

@@ -65,8 +65,11 @@ describe.each(recordings)('%s', (recording) => {
 
   test('says how to get the key, if it is restored without the passphrase', async () => {
     const { run, file, data } = setUp();
-    const { code, out } = await run(['restore', file, '--data', data]);
-    expect([code, out]).toEqual([0, expect.stringMatching(/NOT restored.*@site.*--key-file/)]);
+    const { code, out, err } = await run(['restore', file, '--data', data]);
+    // Only the keys of the first recording are encrypted.
+    const [exit, text] =
+      recording === 'backup-keys-1' ? [0, 'NOT restored.*@site'] : [6, 'is encrypted'];
+    expect([code, out + err]).toEqual([exit, expect.stringMatching(`${text}.*--key-file`)]);
   });
 
   test('changes nothing for a wrong passphrase', async () => {

@@ -31,8 +31,9 @@ test('applied-1 undoes its settings, and tells whether they have changed', () =>
   });
   const note = present(readNote(folder), 'the note');
   const settings = { 'Import.CidVersion': 1, 'Gateway.NoFetch': true };
-  expect(changedOptions(note, { settings, autoHeal: false })).toEqual([]);
-  expect(changedOptions(note, { network: 'local' })).toEqual(['network', 'settings']);
+  expect(changedOptions(note, { settings, autoHeal: false }, false)).toEqual([]);
+  expect(changedOptions(note, { network: 'local' }, false)).toEqual(['network', 'settings']);
+  expect(changedOptions(note, { settings }, true)).toEqual(['ports']);
 });
 
 test('snapshot-note-1 continues its download', () => {

@@ -42,10 +42,7 @@ test.each(recordings)('%s opens completely', async (recording) => {
   verified.add(second);
   expect(await pinnedOf(first, second, own)).toEqual([second, own]);
   for (const name of ['site', 'theirs']) await call('DELETE', `/v1/names/${name}`);
-  expect([await pinnedOf(second, own), rows()]).toEqual([
-    [own],
-    [`$bw/public/${own}`, '$bw/vault'],
-  ]);
+  expect([await pinnedOf(second, own), rows()]).toEqual([[own], ['$bw/vault']]);
 });
 
 test.each([

@@ -12,6 +12,7 @@ import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
 import { openStores } from '../../src/node/datadir/stores.ts';
 import { verifyBackup } from '../../src/operations/recovery/restore.ts';
 import { installCatalog } from '../../src/operations/recovery/seed-log.ts';
+import { openCatalogStore } from '../../src/store/catalog-store.ts';
 import { openEventStore } from '../../src/store/event-store.ts';
 import { decodeMessage } from '../../src/wire/consensus-message.ts';
 import { decodeCall } from '../../src/wire/frame.ts';
@@ -98,7 +99,11 @@ export async function openRecordedStores(dir: string) {
 export async function readSnapshotFile(path: string): Promise<unknown> {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-formats-'));
   try {
-    return await installCatalog(join(dir, 'catalog'), path);
+    const info = await installCatalog(join(dir, 'catalog'), path);
+    const log = { startIndex: () => info.index, lastIndex: () => info.index };
+    const catalog = await openCatalogStore({ dir: join(dir, 'catalog'), log });
+    const roots = await catalog.query('public.list', {}).finally(() => catalog.close());
+    return { ...info, publicRoots: roots.value };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

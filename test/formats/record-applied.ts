@@ -21,6 +21,6 @@ await writeReplaced(
 const note: ProcessNote = {
   ...noteFor(['ipfs', 'daemon'], {}, {}),
   boot: 'recorded',
-  applied: { options: optionHashes({ settings }), program: null },
+  applied: { options: optionHashes({ settings }, false), program: null },
 };
 writeFileSync(join(folder, 'process.json'), JSON.stringify(note));

@@ -7,6 +7,7 @@ import { allocationSchema, type ClusterAllocation } from '../../src/daemons/clus
 import { runExecutable } from '../../src/system/run.ts';
 import { daemonBinary } from '../daemons/binaries.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
+import { ctlFlagsOf, fetchAsOwner } from '../e2e/owner.ts';
 
 export interface SharedFile {
   /** As the side that made the pin spells it. */
@@ -35,9 +36,8 @@ export const catalogCid = (cid: string): string => cidText(parseCid(cid, 'cid'))
 export async function serviceOf(cluster: DaemonCluster, name: string) {
   await cluster.runs(name, 'ipfs_cluster_service');
   const url = present((await cluster.daemon(name, 'ipfs_cluster_service'))?.url, 'its URL');
-  const host = `/ip4/127.0.0.1/tcp/${new URL(url).port}`;
   const ctl = (...words: string[]): Promise<string> =>
-    runExecutable(daemonBinary('ipfs-cluster-ctl'), ['--host', host, ...words], {
+    runExecutable(daemonBinary('ipfs-cluster-ctl'), [...ctlFlagsOf(url), ...words], {
       timeoutMs: 60_000,
     });
   return {
@@ -50,7 +50,7 @@ export async function serviceOf(cluster: DaemonCluster, name: string) {
     unpin: (cid: string) => ctl('pin', 'rm', '--no-status', cid),
     /** The entries of these CIDs in any spelling, in the order of the CIDs. */
     list: async (cids: readonly string[]): Promise<ListedPin[]> => {
-      const response = await fetch(`${url}/allocations`);
+      const response = await fetchAsOwner(`${url}/allocations`);
       const text = await response.text();
       if (!response.ok) throw new Error(`the service has not listed its pins: ${text}`);
       const entries = text

@@ -7,6 +7,7 @@ import { existsSync, lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { present } from '../../base/assert.ts';
+import { asAgentError } from '../../base/error.ts';
 import { listOf, plural } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import type { Secrets } from '../../operations/recovery/name-keys.ts';
@@ -30,8 +31,6 @@ import { clean } from '../table.ts';
 import { checkRoom } from './file-room.ts';
 import { withHold } from './hold.ts';
 import type { BackupOptions, RestoreOptions } from './options.ts';
-
-const publicShownMax = 100;
 
 const loadRestore = () => import('../../operations/recovery/restore.ts');
 
@@ -129,10 +128,14 @@ function lackOf(facts: BackupInfo, wantsKeys: boolean): string | null {
 }
 
 /** Whether the earlier backup has what this one lacks. */
-async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise<boolean> {
+async function hasMore(
+  earlier: string,
+  { facts, missing }: ReadBackup,
+  passphrase?: Uint8Array,
+): Promise<boolean> {
   if ((statSync(earlier, { throwIfNoEntry: false })?.size ?? 0) === 0) return false;
   const { readBackup } = await loadRestore();
-  const before = await readBackup(earlier).catch(() => null);
+  const before = await readBackup(earlier, passphrase).catch(() => null);
   if (before === null) return true; // an unreadable file is not overwritten
   const { epoch, index } = before.facts;
   const isContained = epoch === facts.epoch && index <= facts.index;
@@ -147,8 +150,11 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
 async function keysLost(earlier: string, facts: BackupInfo): Promise<string | null> {
   if (keysThatAre('leftOut', facts) === '' || !existsSync(earlier)) return null;
   const { readBackup } = await loadRestore();
-  const before = await readBackup(earlier).catch(() => null);
-  const lost = before && keysOnlyIn(before.facts, facts);
+  const lost = await readBackup(earlier).then(
+    (before) => keysOnlyIn(before.facts, facts),
+    // An encrypted file has the keys of its time.
+    (thrown) => asAgentError(thrown).code === 'forbidden' && keysThatAre('leftOut', facts),
+  );
   return lost ? `it lacks ${lost}; give --key-file or --ask-passphrase` : null;
 }
 
@@ -201,13 +207,17 @@ async function writeDraft(
     passphrase,
   }: { options: BackupOptions; io: Io; passphrase: Uint8Array | undefined },
 ): Promise<void> {
-  if (options.catalogOnly)
-    return intoFile(draft, await download(client, { blocks: false }, passphrase), 0o600);
+  async function stored(blocks: boolean): Promise<AsyncIterable<Uint8Array>> {
+    const plain = await download(client, { blocks }, passphrase);
+    if (passphrase === undefined) return plain;
+    return (await loadRestore()).encryptBackup(plain, passphrase);
+  }
+  if (options.catalogOnly) return intoFile(draft, await stored(false), 0o600);
   const watched = await checkRoom(client, dirname(draft), localFolder(options, io.env));
   await withHold(client, async (hold) => {
     // A backup in an outage is worth the most, and what is deleted meanwhile shows as missing.
     await Promise.allSettled([hold(null)]);
-    await intoFile(draft, watched(await download(client, { blocks: true }, passphrase)), 0o600);
+    await intoFile(draft, watched(await stored(true)), 0o600);
   });
 }
 
@@ -216,6 +226,12 @@ function verdictOf({ pins, pinsWithBlocks, blocks }: BackupInfo): string {
   if (pinsWithBlocks === pins) return 'whole';
   return blocks === null ? 'undamaged, but has NO content' : 'undamaged, but lacks content';
 }
+
+const encryptionText = ({ encrypted }: BackupInfo): string =>
+  encrypted ? 'encrypted with the key\n' : 'not encrypted; --key-file encrypts a new one\n';
+
+const fileText = (facts: BackupInfo): string =>
+  `${verdictOf(facts)}\n${backupText(facts)}${encryptionText(facts)}${keysText(facts)}`;
 
 export async function makeBackup(file: string, options: BackupOptions, io: Io) {
   if (options.catalogOnly && options.withBlocks)
@@ -231,13 +247,13 @@ export async function makeBackup(file: string, options: BackupOptions, io: Io) {
     const { facts } = made;
     const lacks = lackOf(facts, passphrase !== undefined) ?? (await keysLost(path, facts));
     // Keep the earlier backup: it may hold the only copy of what is missing.
-    const isBeside = lacks !== null && (await hasMore(path, made));
+    const isBeside = lacks !== null && (await hasMore(path, made, passphrase));
     const to = isBeside ? `${path}.incomplete` : path;
     await rename(draft, to);
     await syncPath(dirname(to));
     return {
       value: { file: to, ...facts },
-      text: `${to} was read back ${verdictOf(facts)}\n${backupText(facts)}${keysText(facts)}`,
+      text: `${to} was read back ${fileText(facts)}`,
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
@@ -253,7 +269,7 @@ export async function verify(file: string, options: BackupOptions, io: Io) {
     verifyBackup(resolve(file), spelling),
   );
   const opens = passphrase && keysThatAre('included', facts) ? 'the keys open\n' : '';
-  const text = `${file} is ${verdictOf(facts)}\n${backupText(facts)}${keysText(facts)}${opens}`;
+  const text = `${file} is ${fileText(facts)}${opens}`;
   return { value: { file, ...facts }, text, lacks: keysAbsent(facts, passphrase) };
 }
 
@@ -287,16 +303,16 @@ function restoredSeedText({ s3Keys, s3KeysRestored }: Restored): string {
   return `${loss}. ${remedy} new ones with 'api-token create --s3'\n`;
 }
 
-function publicAgainText({ names, pins }: Restored['public']): string {
-  const all = [...names.map((name) => `@${name}`), ...pins];
-  if (all.length === 0) return '';
-  const lines = all.slice(0, publicShownMax).map((one) => `  ${one}\n`);
-  const more = all.length - lines.length;
+function suspendedText({ suspended }: Restored): string {
+  if (suspended.length === 0) return '';
+  const words = { name: 'public name', pin: 'public pin', share: 'share', token: 'API token' };
+  const counts = [...Map.groupBy(suspended, ({ kind }) => kind)].map(([kind, some]) =>
+    plural(some.length, words[kind]),
+  );
   return (
-    'PUBLIC again on each node with gateway.port, and with s3.port if it has a bucket policy, ' +
-    'even if made private after the backup:\n' +
-    lines.join('') +
-    (more > 0 ? `  and ${more} more, which --json and 'bellwether public' list\n` : '')
+    `SUSPENDED, in case they were withdrawn after the backup: ${counts.join(', ')}. Once the agent ` +
+    `runs, \`${programText()} suspended\` lists them, and resumes them with --resume or ` +
+    '--resume-all.\n'
   );
 }
 
@@ -329,7 +345,7 @@ export async function restore(
     keptText(made.pinsKept) +
     restoredKeysText(made) +
     restoredSeedText(made) +
-    publicAgainText(made.public) +
+    suspendedText(made) +
     rulesText(made.absentInRules) +
     `start it: ${programText()} agent --role master --node-id ${made.name} --data ${made.data}\n` +
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +

@@ -97,7 +97,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       const words = [file, other].filter((word) => word !== undefined);
       return runAndReport(io, exit, options, () => runBackup(words, options, io));
     });
-  withConnection(withPassphraseOptions(backup, "seal or open the target, or a file's IPNS keys,"));
+  withConnection(withPassphraseOptions(backup, 'encrypt or open the target or the file'));
   const restoreCommand = program
     .command('restore')
     .argument('[file]', 'a backup file')
@@ -116,7 +116,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .action((file: string | undefined, options: RestoreOptions) =>
       runAndReport(io, exit, options, () => runRestore(file, options, io)),
     );
-  withConnection(withPassphraseOptions(restoreCommand, "open the target, or a file's IPNS keys,"));
+  withConnection(withPassphraseOptions(restoreCommand, 'open the target or the file'));
   const data = restoreCommand.options.find(({ long }) => long === '--data');
   present(data, 'the option --data').description =
     'for a new cluster: a new or empty folder, or one reset by `repair --as-new-node`; with ' +

@@ -12,6 +12,12 @@ import type { Run } from '../command.ts';
 import { runAndReport, withAgentClient, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import {
+  type PassphraseOptions,
+  passphraseOf,
+  withPassphraseOptions,
+  withSpellings,
+} from '../passphrase.ts';
 import { programText } from '../program-name.ts';
 import { askLine } from '../prompt.ts';
 import { wrapText } from '../terminal.ts';
@@ -107,17 +113,19 @@ async function rejoin(options: Options) {
   return { value: done, text };
 }
 
-async function repairStore(options: Options) {
+async function repairStore(options: Options & PassphraseOptions, io: Io) {
   if (options.force === true && options.asNewNode !== true)
     throw new ExitError('usage', 'repair: --force goes with --as-new-node and does nothing else');
   const { repair } = await import('../../operations/recovery/repair.ts');
-  const done = await repair({
+  const how = {
     data: String(options.data),
     from: typeof options.from === 'string' ? options.from : null,
     asNewNode: options.asNewNode === true,
     force: options.force === true,
     wallMs: Date.now(),
-  });
+  };
+  const given = await passphraseOf(options, io, { isNew: false });
+  const done = await withSpellings(given, (passphrase) => repair({ ...how, passphrase }));
   const found = done.damage === null ? 'Nothing is damaged.' : `${done.damage}.`;
   const kept = done.archive === null ? '' : `What was there is in ${done.archive}.\n`;
   return { value: done, text: `${found}\n${kept}Now: ${done.next}.\n` };
@@ -140,8 +148,7 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
     .option('--json', 'print the result as JSON')
     .action((options: Options) => runAndReport(io, exit, options, () => rejoin(options)));
-  program
-    .command('repair')
+  withPassphraseOptions(program.command('repair'), 'open the file of --from')
     .description('repair the store of a stopped node where that is safe; keeps its blocks')
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
     .option('--from <file>', 'a backup made by another member of this cluster')
@@ -151,5 +158,5 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
     )
     .option('--force', 'with --as-new-node: also reset a healthy node, to join another cluster')
     .option('--json', 'print the result as JSON')
-    .action((options: Options) => runAndReport(io, exit, options, () => repairStore(options)));
+    .action((options: Options) => runAndReport(io, exit, options, () => repairStore(options, io)));
 }

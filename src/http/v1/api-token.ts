@@ -24,7 +24,7 @@ const only = z.string().nullable().describe('The one name that it reaches');
 const apiToken = caller.extend({
   only,
   accessKeyId: z.string().nullable().describe('Set if it is an S3 key too'),
-  state: z.enum(['active', 'expired', 'revoked', 'unsigned']),
+  state: z.enum(['active', 'expired', 'revoked', 'unsigned', 'suspended']),
   createdAt: z.string(),
   createdBy: z.string(),
   expiresAt: z.string().nullable(),

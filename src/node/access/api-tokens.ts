@@ -14,15 +14,14 @@ import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import {
   type ApiTokenRow,
-  apiTokenRow,
-  apiTokenRows,
   apiTokenText,
   hashedText,
   idInToken,
+  tokenRows,
 } from '../../wire/api-token.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
-import { defineRow, type Row } from '../../wire/row.ts';
+import type { Row } from '../../wire/row.ts';
 import { accessKeyIdOf, secretAccessKeyOf } from '../../wire/s3-key.ts';
 import type { Plan } from '../replica/commit.ts';
 import { commitInOrder } from '../replica/commit-queue.ts';
@@ -53,8 +52,6 @@ export interface ApiTokenDeps {
 
 type Stored = Row<ApiTokenRow>;
 
-/** A row that this release cannot read grants nothing. */
-const tokenRows = defineRow(apiTokenRows.prefix, apiTokenRow);
 const refusal = (why: string): AgentError => new AgentError('unauthorized', why);
 
 function isRowOf(token: string, row: ApiTokenRow): boolean {
@@ -64,7 +61,8 @@ function isRowOf(token: string, row: ApiTokenRow): boolean {
 
 function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
   const { name, scope, createdBy, revokedBy, expiresAtMs, revokedAtMs } = row;
-  const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : 'active';
+  const lasting = row.isSuspended ? 'suspended' : 'active';
+  const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : lasting;
   return {
     id,
     name,
@@ -139,7 +137,9 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     async function plan(): Promise<Plan<Stored[]>> {
       const { value: fence } = await deps.query('index.get', limitFenceAt('api-tokens'));
       const all = await readAll();
-      const ended = all.filter((stored) => describe(stored, row.createdAtMs).state !== 'active');
+      const ended = all.filter((stored) =>
+        ['expired', 'revoked'].includes(describe(stored, row.createdAtMs).state),
+      );
       const free = activeMax - (all.length - ended.length);
       if (free <= 0)
         throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
@@ -168,6 +168,8 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     const { id, name, scope, only, state, expiresAt, revokedAt } = await shown(stored);
     if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
     if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
+    if (state === 'suspended')
+      throw refusal(`the API token ${id} is suspended since a restore; see 'bellwether suspended'`);
     if (state === 'unsigned')
       throw refusal(`the admin token ${id} is not signed by this cluster's CA; create a new one`);
     return { id, name, scope, only };

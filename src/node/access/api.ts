@@ -18,7 +18,7 @@ export interface Caller {
 
 export interface ApiToken extends Caller {
   /** `unsigned`: an admin token without a signature by an accepted CA key. */
-  readonly state: 'active' | 'expired' | 'revoked' | 'unsigned';
+  readonly state: 'active' | 'expired' | 'revoked' | 'unsigned' | 'suspended';
   /** null unless it is an S3 key too. */
   readonly accessKeyId: string | null;
   /** Times are RFC 3339. */

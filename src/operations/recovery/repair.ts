@@ -27,6 +27,8 @@ export interface RepairOptions {
   readonly data: string;
   /** A backup of another member of this cluster and epoch. */
   readonly from: string | null;
+  /** Opens that file, if it is encrypted. */
+  readonly passphrase?: Uint8Array | undefined;
   /** Whether the node may give up its key. */
   readonly asNewNode: boolean;
   /** With `asNewNode`: give up the key even if that is not necessary. */
@@ -173,11 +175,19 @@ function checkFits(header: BackupHeader, member: MemberFile, log: LogStore): voi
     );
 }
 
-async function prepareFromBackup(folder: DataFolder, log: LogStore, file: string): Promise<void> {
+async function prepareFromBackup(
+  folder: DataFolder,
+  log: LogStore,
+  file: string,
+  passphrase?: Uint8Array,
+): Promise<void> {
   const work = prepared(folder.path, 'repair');
   await mkdir(work, { mode: 0o700 });
   try {
-    const { header, catalogPath } = await extractBackup(file, work);
+    const { header, catalogPath } = await extractBackup(file, work, {
+      withBlocks: false,
+      passphrase,
+    });
     checkFits(header, memberFileOf(folder), log);
     await installCatalog(prepared(folder.path, 'catalog'), catalogPath);
     // The backup is ahead of this log and replaces it, as a leader's snapshot would. The vote and
@@ -197,7 +207,7 @@ type Verdict = Pick<Repaired, 'damage' | 'done'>;
 async function checkCatalog(
   folder: DataFolder,
   log: LogStore,
-  from: string | null,
+  { from, passphrase }: RepairOptions,
 ): Promise<Verdict> {
   const damage = await catalogDamage(folder, log);
   if (damage === null) return { damage, done: 'nothing' };
@@ -209,7 +219,7 @@ async function checkCatalog(
         'be rebuilt from it alone: take a backup from another member (`bellwether backup ' +
         'FILE --catalog-only --url URL`) and give it with --from FILE',
     );
-  await prepareFromBackup(folder, log, from);
+  await prepareFromBackup(folder, log, from, passphrase);
   return { damage, done: 'catalog-from-backup' };
 }
 
@@ -252,7 +262,7 @@ export async function repair(options: RepairOptions): Promise<Repaired> {
     }
     let verdict: Verdict;
     try {
-      verdict = await checkCatalog(folder, log, options.from);
+      verdict = await checkCatalog(folder, log, options);
     } finally {
       await log.close();
     }

@@ -2,7 +2,7 @@
  * Verifies a backup file, and restores it as the data folder of a new cluster's first master. The
  * folder is built in a temporary location and moved into place after it has been read back, so a
  * partial one can never start. It shares only the state with the old cluster: cluster id, epoch,
- * identity key, network key and CA are new.
+ * identity key, network key, ipfs-cluster's secret and CA are new.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -12,20 +12,22 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { RowRewrite } from '../../catalog/restore-fixup.ts';
+import type { Suspended } from '../../catalog/suspension.ts';
 import { legacyOfBackup } from '../../consensus/new-log.ts';
 import { type CarInput, type CarStats, readCar } from '../../content/formats/car-file.ts';
 import { importBlocks } from '../../content/pins/content-storage.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
-import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { configSchema } from '../../node/config/schema.ts';
 import type { MemberFile } from '../../node/datadir/data-folder.ts';
 import { makeAuthority } from '../../node/trust/bootstrap.ts';
-import { blocksIn, type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
+import { type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
 import { createDisk } from '../../store/disk.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
+import { keyRandomBytes, markedKey } from '../../wire/key-marks.ts';
+import { swarmKeyText } from '../../wire/network-key.ts';
 import { backupRowRewrites } from './backup-row.ts';
 import {
   entryFor,
@@ -47,6 +49,8 @@ import {
   seedLog,
 } from './seed-log.ts';
 
+export { encryptBackup } from '../../store/backup-file.ts';
+
 interface MissingPins {
   readonly count: number;
   /** The first CIDs. */
@@ -63,6 +67,8 @@ export interface BackupInfo {
   readonly index: number;
   readonly digest: string;
   readonly linearizable: boolean;
+  /** Whether the file is encrypted by itself. The catalog in a target is not. */
+  readonly encrypted: boolean;
   /** Why it may lack the latest pins that were added through ipfs-cluster. */
   readonly pinsetLack?: string;
   readonly node: string;
@@ -86,7 +92,7 @@ function missingIn({ pins }: CatalogInfo, { roots }: CarStats): readonly string[
 }
 
 function backupInfoOf(
-  { header, keys }: ExtractedBackup,
+  { header, keys, isEncrypted }: ExtractedBackup,
   catalog: CatalogInfo,
   car: CarStats | null,
 ): BackupInfo {
@@ -102,6 +108,7 @@ function backupInfoOf(
     index: meta.index,
     digest: catalog.digest,
     linearizable,
+    encrypted: isEncrypted,
     ...(header.pinsetLack !== undefined && { pinsetLack: header.pinsetLack }),
     node: node.name,
     members: meta.configuration.members.length,
@@ -117,8 +124,12 @@ function backupInfoOf(
 }
 
 /** Reads the file back and puts its catalog into `dir`; throws `damaged` naming what is wrong. */
-async function unpack(file: string, dir: string, withBlocks = true) {
-  const extracted = await extractBackup(file, dir, { withBlocks });
+async function unpack(
+  file: string,
+  dir: string,
+  how: Pick<RestoreOptions, 'withBlocks' | 'passphrase'>,
+) {
+  const extracted = await extractBackup(file, dir, how);
   const catalog = await installCatalog(join(dir, 'catalog'), extracted.catalogPath);
   const { meta } = extracted.header;
   if (catalog.index !== meta.index)
@@ -157,10 +168,10 @@ export async function readBackup(file: string, passphrase?: Uint8Array): Promise
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   const dir = await makeWorkFolder(file);
   return withTempFiles(dir, async () => {
-    const { extracted, catalog } = await unpack(file, dir, false);
+    const { extracted, catalog } = await unpack(file, dir, { withBlocks: false, passphrase });
     await secretsIn(extracted, passphrase);
     // A second copy of the blocks might not fit beside the file.
-    const car = extracted.end.blocks && (await readCar(blocksIn(file), async () => undefined));
+    const car = extracted.end.blocks && (await readCar(extracted.blocks(), async () => undefined));
     const facts = backupInfoOf(extracted, catalog, car);
     return { facts, whole: car?.roots ?? [], missing: car && missingIn(catalog, car) };
   });
@@ -202,7 +213,8 @@ export interface Restored extends BackupInfo {
   /** The IPNS keys that the new cluster has. `ipnsKeys` tells which the backup has. */
   readonly ipnsKeysRestored: KeyReport;
   readonly s3KeysRestored: SeedReport;
-  /** What its public gateways serve, even if that was made private after the backup. */
+  readonly suspended: readonly Suspended[];
+  /** What its public gateways serve, as read back after the suspension. */
   readonly public: { readonly names: readonly string[]; readonly pins: readonly string[] };
   /** The nodes of the old cluster that rules name, and the number of pins with those rules. */
   readonly absentInRules: { readonly pins: number; readonly nodes: readonly string[] };
@@ -235,7 +247,7 @@ export interface RestoreOptions {
   readonly otherBlocks?: ((freeBytes: number) => Promise<CarInput | null>) | undefined;
   /** Gives those that it can of the secrets that the file lacks. */
   readonly otherSecrets?: ((lacking: readonly NeededSecret[]) => Promise<Secrets>) | undefined;
-  /** Without it, the IPNS keys and the S3 keys are left out. */
+  /** Opens an encrypted file. Without it, the IPNS keys and the S3 keys are left out. */
   readonly passphrase?: Uint8Array | undefined;
   readonly wallMs: number;
 }
@@ -289,7 +301,7 @@ async function secretsFor(
 
 /** Builds the new folder in `dir` and moves it to `data`. */
 async function restoreInto(dir: string, data: string, options: RestoreOptions): Promise<Restored> {
-  const { extracted, catalog } = await unpack(options.file, dir, options.withBlocks);
+  const { extracted, catalog } = await unpack(options.file, dir, options);
   const { meta, node } = extracted.header;
   const name = options.name ?? node.name;
   // A wrong passphrase must fail before anything is written outside of `dir`.
@@ -299,7 +311,10 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   const content = existsSync(own) ? own : join(dir, contentName);
   const car = await takeBlocks(content, extracted, options);
   const { peerId } = await loadIdentity(dir, { create: true });
-  await loadNetworkKey(join(dir, 'network.key'), { create: true });
+  // Every machine that was ever removed knows the secret of ipfs-cluster that the catalog has.
+  const random = randomBytes(keyRandomBytes).toString('hex');
+  const networkKey = markedKey(random, { changesSecret: true, after: null });
+  await writeDurably(join(dir, 'network.key'), swarmKeyText(networkKey));
   const certificate = firstMaster(peerId, name);
   const clusterId = randomBytes(16).toString('hex');
   const epoch = randomBytes(16).toString('hex');
@@ -326,7 +341,6 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   await mustBeEmpty(data);
   await putInPlace(dir, data);
   const facts = backupInfoOf(extracted, catalog, car);
-  const { names, pins } = catalog.publicRoots;
   return {
     ...facts,
     data,
@@ -336,7 +350,6 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
     ...fixed,
     ipnsKeysRestored: keyReportOf(catalog.names, secrets.keys()),
     s3KeysRestored: seedReportOf(catalog.neededSeed, [...secrets.keys()]),
-    public: { names: names.map((one) => one.name), pins: pins.map(({ cid }) => cid) },
   };
 }
 
@@ -346,7 +359,7 @@ async function finish(
   member: MemberFile,
   catalog: CatalogInfo,
   how: { readonly wallMs: number; readonly rewrites: readonly RowRewrite[] },
-): Promise<Pick<Restored, 'pinsKept' | 'absentInRules'>> {
+): Promise<Pick<Restored, 'pinsKept' | 'absentInRules' | 'suspended' | 'public'>> {
   const folder = { catalogDir: join(dir, 'catalog'), logDir: join(dir, 'log') };
   const stores = await openOwnStores(folder, member, member.certificate?.peerId ?? '');
   try {
@@ -358,9 +371,17 @@ async function finish(
       throw new AgentError('internal', `the log in ${dir} ends at ${stores.log.lastIndex()}`);
     const rewrites = [...how.rewrites, ...(await backupRowRewrites(stores.catalog, how.wallMs))];
     // A pause was meant for the old cluster. Here it would keep every new node from voting.
-    const pinsKept = await fixUpCatalog(stores.catalog, { ...how, rewrites, endsPause: true });
+    const fixup = { ...how, rewrites, endsPause: true, suspends: true };
+    const pinsKept = await fixUpCatalog(stores.catalog, fixup);
     const absent = await stores.catalog.query('placements.absent', { members: [member.name] });
-    return { pinsKept, absentInRules: absent.value };
+    const suspended = await stores.catalog.query('suspended.list', { wallMs: how.wallMs });
+    const { names, pins } = (await stores.catalog.query('public.list', {})).value;
+    return {
+      pinsKept,
+      absentInRules: absent.value,
+      suspended: suspended.value,
+      public: { names: names.map(({ name }) => name), pins: pins.map(({ cid }) => cid) },
+    };
   } finally {
     await stores.close();
   }

@@ -5,7 +5,6 @@
 
 import type { EpochId, LogIndex, Ms } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
-import type { PublicRoots } from '../../catalog/public.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { RestoreFixup } from '../../catalog/restore-fixup.ts';
 import { beginLog, type Legacy } from '../../consensus/new-log.ts';
@@ -88,7 +87,6 @@ export interface CatalogInfo {
   readonly pins: readonly string[];
   readonly nameOfPin: (cid: string) => string;
   readonly names: readonly NameRecord[];
-  readonly publicRoots: PublicRoots;
   /** The id of the seed of its S3 keys, if it has any. */
   readonly neededSeed: string | null;
 }
@@ -114,7 +112,6 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     const pins = (await pinsInCatalog(catalog)).filter((pin) => !isPackPin(pin));
     const pinNames = new Map(pins.map(({ cid, name }) => [cid, name]));
     const names = await namesIn(catalog);
-    const { value: publicRoots } = await catalog.query('public.list', {});
     const neededSeed = await neededSeedOf(
       async (page) => (await catalog.query('index.list', page)).value,
     );
@@ -124,7 +121,6 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
       pins: [...pinNames.keys()],
       nameOfPin: (cid) => pinNames.get(cid) ?? '',
       names,
-      publicRoots,
       neededSeed,
     };
   } finally {

@@ -1,6 +1,6 @@
 /** Secret links to files and folders. */
 import { z } from 'zod';
-import { text, time } from './parts.ts';
+import { flag, text, time } from './parts.ts';
 
 export const Share = z.object({
   id: text,
@@ -10,9 +10,11 @@ export const Share = z.object({
   createdAt: time,
   createdBy: text.describe('The id of a token'),
   expiresAt: time,
+  suspended: flag.optional().describe('Set while a restore has suspended it'),
 });
 export const ShareCreated = Share.extend({
   url: text.nullable().describe("The link at this node's public gateway, if it has one"),
   urlPath: text.describe('The path of the link, which every public gateway of the cluster serves'),
+  warnings: z.array(text).optional().describe('What is hidden, or was not checked for secrets'),
 });
 export const ShareList = z.object({ shares: z.array(Share) });

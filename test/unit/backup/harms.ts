@@ -1,9 +1,9 @@
 /** Damages the files of a target, and tells from their bytes alone which blocks are left. */
 import { existsSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { chunkBytes, sealedChunkBytes } from '../../../src/backup/age.ts';
 import { type IndexEntry, readIndex } from '../../../src/backup/pack-index.ts';
 import { cidOfWalkKey } from '../../../src/content/formats/dag-walk.ts';
+import { chunkBytes, sealedChunkBytes } from '../../../src/system/age.ts';
 import { flipByte } from '../../e2e/shared/backup-target.ts';
 import type { Fake } from './fake-cluster.ts';
 

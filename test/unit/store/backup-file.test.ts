@@ -35,7 +35,8 @@ test.each([5, 100_000])('keys of several parts are added to chunks of %i bytes',
     const keys = { scheme: 'any', salt: '', sealed: { k51: 'A'.repeat(1_500_000) } };
     const file = join(dir, 'keys.backup');
     await writeFile(file, await buffer(withKeys(chunksOf(readFileSync(sample), size), keys)));
-    expect(await extractBackup(file, dir)).toEqual({ ...(await extractBackup(sample, dir)), keys });
+    const wanted = { ...(await extractBackup(sample, dir)), keys, blocks: expect.any(Function) };
+    expect(await extractBackup(file, dir)).toEqual(wanted);
   }),
 );
 

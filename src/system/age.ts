@@ -4,6 +4,7 @@
  * reader open any chunk by itself.
  */
 
+import { isUtf8 } from 'node:buffer';
 import {
   createCipheriv,
   createDecipheriv,
@@ -17,8 +18,9 @@ import { Decrypter, Encrypter, type Identity, type Recipient, Stanza } from 'age
 import { LRUCache } from 'lru-cache';
 import { present } from '../base/assert.ts';
 import { AgentError } from '../base/error.ts';
-import { peek } from '../system/byte-streams.ts';
-import type { Bytes } from './targets/api.ts';
+import { peek } from './byte-streams.ts';
+
+type Bytes = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 export const chunkBytes = 64 * 1024;
 const tagBytes = 16;
@@ -194,7 +196,15 @@ export async function* decrypted(
     for await (const _ of all) break; // closes the file
     throw new AgentError('damaged', `${name} is damaged in its header`);
   }
-  const { key, offset } = payload;
+  yield* decryptedPayload(payload, all, name);
+}
+
+/** `file` begins with the header that gave `payload`. Throws like `decrypted`. */
+export async function* decryptedPayload(
+  { key, offset }: Payload,
+  file: Bytes,
+  name: string,
+): AsyncGenerator<Uint8Array> {
   let number = 0;
   function opened(sealed: Uint8Array, isLast: boolean): Buffer {
     const plain = openChunk(key, { number, isLast }, sealed);
@@ -204,7 +214,7 @@ export async function* decrypted(
     return plain;
   }
   let previous: Uint8Array | null = null;
-  for await (const sealed of sealedChunks(all, offset)) {
+  for await (const sealed of sealedChunks(file, offset)) {
     if (previous !== null) yield opened(previous, false);
     previous = sealed;
   }
@@ -224,6 +234,13 @@ function scryptKey(passphrase: string, salt: Uint8Array, workFactor: number): Pr
       error ? reject(error) : resolve(createSecretKey(key)),
     ),
   );
+}
+
+/** `age` reads a passphrase from the terminal. Bytes that can't be typed count as hex digits. */
+export function typedForm(passphrase: Uint8Array): string {
+  const bytes = Buffer.from(passphrase);
+  const isText = isUtf8(bytes) && !/\p{Cc}/u.test(bytes.toString());
+  return bytes.toString(isText ? 'utf8' : 'hex');
 }
 
 export const passphraseRecipient = (passphrase: string, workFactor: number): Recipient => ({

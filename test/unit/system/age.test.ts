@@ -9,8 +9,8 @@ import {
   encrypted,
   passphraseRecipient,
   sealedChunkBytes,
-} from '../../../src/backup/age.ts';
-import { typedForm } from '../../../src/backup/repository.ts';
+  typedForm,
+} from '../../../src/system/age.ts';
 import { bytesOf } from '../../conformance/content.ts';
 
 const identity = await generateX25519Identity();
