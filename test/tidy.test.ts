@@ -117,7 +117,7 @@ const layers: Record<string, readonly string[]> = {
   publish: [...belowPins, 'health/rules', 'pins'],
   names: [...belowPins, 'daemons', 'replication', 'search/plan', 'pins', 'publish'],
   s3: [...belowPins, 'pins', 'names'],
-  backup: [...belowPins, 'store', 'replication', 'operations', 'pins'],
+  backup: [...belowPins, 'store', 'replication', 'operations', 'pins', 'publish', 'names'],
   's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
   http: [...belowApis, 'mcp', 'client'],
   agent: [...belowApis, 'store', 'consensus', 'http', 'client'],

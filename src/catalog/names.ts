@@ -130,6 +130,10 @@ export interface NameSettings {
   /** A version goes this long after it was replaced, even if `keep` would leave it. */
   readonly keepForMs?: Ms | null;
   readonly bucketPolicy?: BucketPolicy;
+  /** Set while a restore has suspended a public name: the version that was public. */
+  readonly suspendedCid?: CidText;
+  /** Set if its last sync asked not to be indexed. */
+  readonly noIndex?: true;
   /** Set if S3 made the name, in release 0.8 or later. */
   readonly isBucket?: true;
   /**

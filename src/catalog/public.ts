@@ -24,8 +24,8 @@ import { allPages, defineQuery, pageLimitMax } from './query.ts';
 import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
 
-const markSchema = z.object({ createdIndex: z.number() });
-const markRows = defineRow(`${reservedPrefix}public/`, markSchema);
+const markSchema = z.object({ createdIndex: z.number(), isSuspended: z.boolean().optional() });
+export const markRows = defineRow(`${reservedPrefix}public/`, markSchema);
 
 export const publicPinsMax = 10_000;
 
@@ -39,7 +39,7 @@ function isPublicRoot(
   counts: (settings: NameSettings) => boolean = () => true,
 ): boolean {
   const row = readRow(db, markRows, cid);
-  if (row !== null && marks(row, pinsGet(db, { cid }))) return true;
+  if (row !== null && !row.value.isSuspended && marks(row, pinsGet(db, { cid }))) return true;
   const isCurrent = namesHolding(db, cid).some((name) => {
     const record = namesGet(db, { name });
     if (record === null || !counts(record.settings)) return false;
@@ -78,12 +78,14 @@ export interface PublicRoots {
     s3Actions?: PublicAction[];
   }[];
   readonly pins: { cid: CidText; name: string }[];
+  /** The pins that were public before a restore. */
+  readonly suspended: { cid: CidText; name: string }[];
   /** The CIDs of rows whose pin is gone. */
   readonly stale: CidText[];
 }
 
 export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
-  const roots: PublicRoots = { names: [], pins: [], stale: [] };
+  const roots: PublicRoots = { names: [], pins: [], suspended: [], stale: [] };
   for (const record of allNames(db)) {
     const { name, versions, settings } = record;
     if (!settings.public) continue;
@@ -95,8 +97,9 @@ export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
     for (const entry of entries) {
       const cid = markRows.idOf(entry.key);
       const pin = pinsGet(db, { cid });
-      if (pin !== null && marks(markRows.read(entry), pin))
-        roots.pins.push({ cid, name: pin.name });
+      const row = markRows.read(entry);
+      if (pin !== null && marks(row, pin))
+        roots[row?.value.isSuspended ? 'suspended' : 'pins'].push({ cid, name: pin.name });
       else roots.stale.push(cid);
     }
   return roots;
@@ -107,3 +110,17 @@ export const markPublic = ({ cid, createdIndex }: PinRecord): SimpleCommand =>
 
 /** The command is refused with `not-found` if there is no row. */
 export const unmarkPublic = (cid: CidText): SimpleCommand => markRows.remove(cid);
+
+/** The commands that end the marks of these CIDs. They fail if a mark has changed since. */
+export const publicUnmarks = defineQuery(
+  z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
+  (db, { cids }): SimpleCommand[] =>
+    cids.flatMap((cid) => {
+      const row = readRow(db, markRows, cid);
+      return row === null ? [] : [markRows.remove(cid, row.version)];
+    }),
+);
+
+/** Whether the row of `pins` has a mark, in SQL. */
+export const isMarkedSql = `EXISTS (SELECT 1 FROM index_rows
+  WHERE type = '${markRows.range.index}' AND key = '${markRows.range.prefix}' || cid)`;

@@ -23,7 +23,14 @@ import {
   namesWithIpns,
 } from './names.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
-import { publicAmong, publicByCid, publicHas, publicList, publicSiteByCid } from './public.ts';
+import {
+  publicAmong,
+  publicByCid,
+  publicHas,
+  publicList,
+  publicSiteByCid,
+  publicUnmarks,
+} from './public.ts';
 import type { Query } from './query.ts';
 import { editsBase, editsOldestTicket, editsRows, leasesFacts } from './query-edits.ts';
 import { federationGet } from './query-federation.ts';
@@ -76,7 +83,8 @@ import {
 } from './query-placements.ts';
 import { ballotsGet, ballotsWinners, idempotencyHas, stats } from './query-records.ts';
 import { namesStranded } from './query-stranded.ts';
-import { treeSearched } from './tree.ts';
+import { suspendedList } from './suspension.ts';
+import { pinsUnindexed, treeSearched } from './tree.ts';
 import { uploadsEnded, uploadsPartBytes } from './upload-rows.ts';
 
 const table = {
@@ -91,6 +99,7 @@ const table = {
   'pins.fetchPermit': pinsFetchPermit,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,
+  'pins.unindexed': pinsUnindexed,
   'pins.expired': pinsExpired,
   'pins.changed': pinsChanged,
   'pins.changedWhole': pinsChangedWhole,
@@ -151,6 +160,8 @@ const table = {
   'public.siteByCid': publicSiteByCid,
   'public.among': publicAmong,
   'public.list': publicList,
+  'public.unmarks': publicUnmarks,
+  'suspended.list': suspendedList,
   'monitoring.changed': monitoringChanged,
   'ballots.get': ballotsGet,
   'ballots.winners': ballotsWinners,

@@ -1,20 +1,22 @@
 /**
  * The one tree that people see. Its top level has the names and the loose pins. A pin is folded
- * away if it is a version of a name, if only shares want it, or if it is temporary.
+ * away if it is a version of a name, if only shares want it, or if it is temporary. But a version
+ * that is public as a pin has a link of its own, and is shown.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText } from '../base/brand.ts';
 import { temporaryName } from '../wire/pin-kind.ts';
 import { shareRows } from '../wire/share.ts';
-import { belongsToHolders, holdsGet, isHeldByNameSql } from './holds.ts';
-import { allNames, indexingOf, searchedOf } from './names.ts';
+import { belongsToHolders, holdsGet, isHeldByNameSql, namesHolding } from './holds.ts';
+import { allNames, indexingOf, namesGet, searchedOf } from './names.ts';
 import { hasKindSql } from './pin-labels.ts';
+import { isMarkedSql } from './public.ts';
 import { allPages, defineQuery } from './query.ts';
-import { indexList } from './query-index.ts';
+import { indexGet, indexList } from './query-index.ts';
 
 /** Whether a row of `pins` is loose. `:shared` is the result of `pinsOfShares` as JSON. */
-export const isLooseSql = `NOT (${isHeldByNameSql})
+export const isLooseSql = `(NOT (${isHeldByNameSql}) OR ${isMarkedSql})
   AND NOT (name = '${temporaryName}' AND expires_at_ms IS NOT NULL AND NOT ${hasKindSql})
   AND cid NOT IN (SELECT value FROM json_each(:shared))`;
 
@@ -56,3 +58,13 @@ export const treeSearched = defineQuery(z.object({}), (db): SearchedTree => {
   }
   return { names, folded: [...held].filter((cid) => names[cid] === undefined), behind };
 });
+
+/** The pins that were added or synced with the wish not to be indexed, and are not. */
+export const pinsUnindexed = defineQuery(z.object({ cids: z.array(z.string()) }), (db, { cids }) =>
+  cids.filter((cid) => {
+    const isWished =
+      indexGet(db, { index: 'content_metadata', key: cid })?.value.noIndex === true ||
+      namesHolding(db, cid).some((name) => namesGet(db, { name })?.settings.noIndex);
+    return isWished && indexingOf(db, cid) === 'none';
+  }),
+);

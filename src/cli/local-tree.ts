@@ -25,8 +25,8 @@ import { type Attributes, attributesOfStats } from '../content/formats/attribute
 import { createPace, type Pace } from '../content/formats/pace.ts';
 import { pathInside, readTar, type TarItem, writeTar } from '../content/formats/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
+import { isExcluded, spellingsOf } from '../system/exclude.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
-import { isExcluded, spellingsOf } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
 import { draftMode, restoreAttributes, restoreMtime } from './restore-attributes.ts';
 import { openStable, unreadablePath } from './stable-file.ts';

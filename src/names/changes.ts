@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { fenceOfAll } from '../catalog/edit-rows.ts';
-import { belongsToHolders } from '../catalog/holds.ts';
+import { belongsToHolders, type Holds } from '../catalog/holds.ts';
 import { limitFenceAt } from '../catalog/limit-fences.ts';
 import { undoPointsOf } from '../catalog/name-undo.ts';
 import { noName } from '../catalog/name-versions.ts';
@@ -46,11 +46,13 @@ import {
   cidOfVersion,
   isDerived,
   markDerived,
+  pathIn,
   pinTargetOf,
   resolveTarget,
 } from '../pins/references.ts';
 import { newPin, type PinTarget, supersedes, wantedPinOf } from '../pins/rules.ts';
 import { withTurns } from '../pins/turns.ts';
+import { type Allowed, guardStored } from '../publish/secret-guard.ts';
 import type { PlanAdd } from '../replication/add.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
@@ -80,6 +82,7 @@ export interface NameChange {
   readonly freeAttempts?: number;
   /** Set for a move to this CID or reference. All such moves write the holds of one pin. */
   readonly movesTo?: string | undefined;
+  readonly allowSecret?: Allowed;
 }
 
 export type WantedCopies = Pick<PinFields, 'min' | 'max' | 'on' | 'everywhere'>;
@@ -103,6 +106,10 @@ export interface Move extends NameChange, Waiting {
   readonly isDerived?: boolean;
   /** Set once the new version has got its copies (staging.ts). */
   readonly isStaged?: boolean;
+  /** Set if the move decides whether the name's later versions are indexed. */
+  readonly isIndexed?: boolean;
+  /** The path or the pin's name by which the user knows the new version. */
+  readonly knownAs?: string;
   /** Called with the name's record when the move is planned. Throws to refuse the move. */
   readonly check?: (old: NameRecord | null) => void;
 }
@@ -114,6 +121,8 @@ export interface Moved extends Pick<NameVersion, 'cid' | 'version'>, Partial<Cop
   readonly settings: NameSettings;
   /** False if the name pointed to this CID already. */
   readonly moved: boolean;
+  /** What a public name's new version hides, or was not checked for. */
+  readonly notes?: readonly string[];
 }
 
 export const readName = async (deps: CatalogWriter, { name, timeoutMs }: NameChange) =>
@@ -209,6 +218,19 @@ async function planDomains(
 const leaseFenceOf = async (deps: NameDeps, name: string): Promise<LogIndex> =>
   (await deps.query('edits.base', { name }, localRead)).value.fence.leases;
 
+/** What was public before the move is not judged again. */
+async function guardVersion(
+  deps: NameDeps,
+  { knownAs, allowSecret }: Move,
+  old: NameRecord | null,
+  { cid, pin, names }: Holds,
+): Promise<string[]> {
+  const base = old?.settings.public ? old.versions[0].cid : undefined;
+  if (base === cid) return [];
+  const path = knownAs || (names.length === 0 ? pin?.name : undefined);
+  return guardStored(deps, { cid, base, ...(path && { path }) }, allowSecret);
+}
+
 /** `pinCommands` pin the new version if it has no pin. */
 async function planMove(
   deps: NameDeps,
@@ -223,13 +245,16 @@ async function planMove(
   const { quotaBytes = null } = checked;
   // A rollback must always be able to undo a mistake.
   if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
+  const holds = await holdsOf(deps, cid, localRead);
+  const notes = checked.public ? await guardVersion(deps, move, old, holds) : [];
   const hasPolicy = await deps.features.has('name-policies');
+  const { noIndex, ...others } = checked;
   const settings: NameSettings = {
-    ...checked,
+    ...others,
+    ...(!(move.isIndexed ?? !noIndex) && { noIndex: true }),
     ...(hasPolicy && { copies: { min, max, on } }),
     ...(old === null && { sinceIndex: await leaseFenceOf(deps, name) }),
   };
-  const holds = await holdsOf(deps, cid, localRead);
   const hold = holdVersion(name, holds, pinCommands, move.isStaged === true);
   const isFollowing = move.follow !== undefined;
   const wanted = { name, cid, settings, keyed, isFollowing, isRollback, restoresIndex };
@@ -238,7 +263,7 @@ async function planMove(
   const marks = move.isDerived && !isSameCid ? await markDerived(deps, cid) : [];
   const commands = rules.moveCommands(old, wanted, [...hold, ...domains, ...marks]);
   if (isSameCid)
-    return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
+    return { commands, result: () => ({ ...old.versions[0], settings, moved: false, notes }) };
   if (old === null) commands.push(...(await checkNewName(deps)));
   else {
     const points = undoPointsOf(old.versions, settings, Number.NEGATIVE_INFINITY);
@@ -246,7 +271,10 @@ async function planMove(
     if (count >= versionsMax.unverified)
       checkVersionCount(name, count, supersedes(await pinNow(deps, cid)));
   }
-  return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
+  return {
+    commands,
+    result: (index) => ({ cid, version: index ?? 0, settings, moved: true, notes }),
+  };
 }
 
 /** What a plain rollback has found out before it plans. */
@@ -312,6 +340,13 @@ async function versionPutOf(
 const indexingOf = (deps: NameDeps, cid: CidText): SimpleCommand[] =>
   deps.search().isEnabled ? [requestIndexing(cid)] : [];
 
+/** A sync's wish not to be indexed lasts until the name is indexed on request. */
+async function wantsIndex(deps: NameDeps, old: NameRecord | null): Promise<boolean> {
+  if (!old?.settings.noIndex) return true;
+  const cids = [old.versions[0].cid];
+  return (await deps.query('names.indexing', { cids }, localRead)).value[0] !== 'none';
+}
+
 /** Whether a move to this CID brings back a state that has had its copies. */
 async function isReturn(deps: NameDeps, name: string, old: NameRecord | null, cid: CidText) {
   if (old?.versions.some((one) => one.cid === cid)) return true;
@@ -352,7 +387,8 @@ async function stageMove(deps: NameDeps, move: Move, to: Destination): Promise<S
 }
 
 /** The name moves once the new version has its copies, if a member has its content. */
-export async function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
+export async function moveName(deps: NameDeps, given: Move, to: Destination): Promise<Moved> {
+  const move = 'cid' in to ? { ...given, knownAs: pathIn(to.cid) } : given;
   const { name, keyed = null, expectedVersion = null } = move;
   const rescue = 'cid' in to || to.version !== undefined ? null : await rescueOf(deps, move);
   const staged = await stageMove(deps, move, to);
@@ -374,7 +410,8 @@ export async function moveName(deps: NameDeps, move: Move, to: Destination): Pro
       isDerived: move.isDerived || ('cid' in to ? isDerived(to.cid) : !isKept),
       isStaged: staged?.target !== undefined,
     };
-    return planMove(deps, { ...move, ...how }, old, [put, ...indexingOf(deps, target.cid)]);
+    const indexing = (await wantsIndex(deps, old)) ? indexingOf(deps, target.cid) : [];
+    return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);
   });
   return { ...moved, ...staged?.copied };
 }
@@ -385,7 +422,8 @@ export interface VersionUpload {
   /** `min` and `max` default to the name's. If given, they become the name's new setting. */
   readonly min: number | undefined;
   readonly max: number | undefined;
-  readonly index: boolean;
+  /** @default as the name's last sync has asked */
+  readonly index: boolean | undefined;
   /** The size of the whole version, with what the CAR leaves out. */
   readonly bytes: number | undefined;
 }
@@ -396,14 +434,16 @@ export interface VersionUpload {
  */
 export async function addVersion(
   deps: NameDeps,
-  move: Move,
-  { car, min, max, index, bytes }: VersionUpload,
+  given: Move,
+  { car, min, max, index: asked, bytes }: VersionUpload,
 ): Promise<Moved> {
-  const { name, expectedVersion = null } = move;
+  const { name, expectedVersion = null } = given;
   const wanted = wantedPinOf({ min, max }, 'query', deps.clusterWallMs);
   // The move checks these again. Here they save an upload that would be refused.
-  const known = await readName(deps, move);
+  const known = await readName(deps, given);
   checkVersion(name, known, expectedVersion);
+  const index = asked ?? (await wantsIndex(deps, known));
+  const move = { ...given, isIndexed: index };
   await checkedSettings(deps, move, known);
   if (known === null) await checkNewName(deps);
   const policyFor = async (record: NameRecord | null) => {
@@ -418,6 +458,7 @@ export async function addVersion(
     idempotencyKey: null,
     replaces: (await currentPinOf(deps, known))?.cid,
     staysHere: true,
+    noIndex: !index,
   };
 
   async function putOf(old: NameRecord | null, root: AddedItem): Promise<PinPut> {
@@ -520,6 +561,11 @@ export function removeName(
     const commands = await planVersionRelease(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
     commands.push(...(await forgetNamePin(deps, name)));
+    // A version that is public as a pin would go on serving the name's files.
+    const cids = rules.droppedCids(old, []);
+    const { value: held } = await deps.query('holds.get', { cids }, localRead);
+    const own = held.flatMap(({ cid, names }) => (names.length > 1 ? [] : cid));
+    commands.push(...(await deps.query('public.unmarks', { cids: own }, localRead)).value);
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
     if (cors !== null) commands.push(corsRows.remove(name, cors.version));
     // A missing row has no version, so only the fence ends the holders' leases.

@@ -47,6 +47,7 @@ import {
 import { createDamageNotes } from './edit-damage.ts';
 import { type EditDriver, startEditDriver } from './edit-driver.ts';
 import { type ShortageFinding, shortageFindings } from './edit-findings.ts';
+import { createSecretWatch } from './edit-secrets.ts';
 import { createLeaseStaging } from './edit-uploads.ts';
 import { createLegacyEdits } from './legacy/edit-queue.ts';
 import { createPinStaging } from './legacy/temporary-pins.ts';
@@ -166,6 +167,10 @@ export function createEdits(
       return stagingTargetOf(deps, name, record);
     }
     const staging = createStaging(deps, stagingStore, readTarget);
+    const isPublic = async (): Promise<boolean> =>
+      (await deps.query('names.get', { name }, latestRead(timeoutMs))).value?.settings.public ===
+      true;
+    const secrets = createSecretWatch(deps, isPublic, change.allowSecret);
     const staged: TreeChange[] = [];
     for (const one of changes) {
       if (one.type !== 'put') {
@@ -173,10 +178,12 @@ export function createEdits(
         continue;
       }
       const { content, describe, ...put } = one;
-      const linked = await staging.stage(content);
+      // S3 has no way to confirm, and its clients store backups and keys on purpose.
+      const linked = await staging.stage(bucket ? content : await secrets.watch(put.path, content));
       const { cid, size } = describe ? staging.wrap(linked, await describe()) : linked;
       staged.push({ ...put, cid: `${cid}`, size, ...(describe && { isObject: true }) });
     }
+    preconditions.mustStayPrivate ||= secrets.hasSuspects();
     const edit = { ...preconditions, changes: staged, blocks: staging.blocks };
     if (bytesOfEdit(edit) > batchBytesMax)
       throw new AgentError('too-large', 'the paths of this edit are too long; split it');

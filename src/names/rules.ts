@@ -58,12 +58,14 @@ export function nameSettingsOf(
     ...Object.fromEntries(given),
     ...(wanted.domain !== undefined && domainSettingsOf(wanted.domain)),
   };
+  const { suspendedCid: _, ...decided } = settings;
   if (wanted.previousFilesMs && settings.keep < 2)
     throw new AgentError('conflict', `name ${name} keeps no previous version; set keep to 2`);
   // The source's owner could link to any block of this cluster, and so make that public.
   if (settings.public && settings.follow !== null)
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
-  return settings;
+  // The user's own word on what is public ends a restore's suspension.
+  return wanted.public === undefined && wanted.bucketPolicy === undefined ? settings : decided;
 }
 
 export const unlessExpired = (fallback: Fallback | null, wallMs: Ms): Fallback | null =>

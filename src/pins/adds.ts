@@ -155,7 +155,7 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
   };
 
   const options = { name, ...placement, bytesTotal, profile, replaces, idempotencyKey };
-  const how: AddOptions = { ...options, keepsMetadata: keepsExisting };
+  const how: AddOptions = { ...options, keepsMetadata: keepsExisting, noIndex: !upload.index };
   const { task, item, result } = await ('car' in content
     ? deps.addCar(content.car, how, plan)
     : deps.add(content.entries, how, plan));

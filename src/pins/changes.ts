@@ -133,6 +133,26 @@ export async function fleetOf(
   return { members, usual, storesKinds, takesRules: await deps.features.has('rules') };
 }
 
+/** A pin that a name or a share keeps after its removal is no longer public as a pin. */
+async function withMarksEnded(
+  deps: PinDeps,
+  changes: readonly Change[],
+  planned: Planned[],
+): Promise<Planned[]> {
+  const all: Planned[] = [];
+  for (const [at, one] of planned.entries()) {
+    const { command, holds } = one;
+    const isKept =
+      changes[at]?.action === 'unpin' &&
+      !(command instanceof AgentError) &&
+      command.type !== 'pin.rm';
+    const unmarks =
+      isKept && (await deps.query('public.unmarks', { cids: [holds.cid] }, localRead));
+    all.push(unmarks ? { ...one, further: unmarks.value } : one);
+  }
+  return all;
+}
+
 /**
  * A pin, node or tag may be newer than this node's catalog. So a plan that ends or refuses anything
  * rests on a read that has seen every earlier write.
@@ -158,7 +178,7 @@ export async function planChanges(
         return { holds, command: asRefusal(thrown) };
       }
     });
-    return withNamePolicies(deps, changes, planned);
+    return withMarksEnded(deps, changes, await withNamePolicies(deps, changes, planned));
   }
 
   const local = isEnding ? null : await planOn(localRead);
@@ -369,7 +389,7 @@ export async function changePins(
     const refused = planned.find(({ command }) => command instanceof AgentError);
     const repeat = refused && (await repeatCommand(deps, { key, attempt }, refused.holds.cid));
     if (refused && !repeat && !isPartial) throw refused.command;
-    const forNames = planned.flatMap(({ forName = [] }) => forName);
+    const further = planned.flatMap(({ further = [] }) => further);
     const indexing = isIndexed ? changes.map(({ cid }) => requestIndexing(cid)) : [];
 
     function result(index: LogIndex | null, value: unknown): Changed {
@@ -377,7 +397,7 @@ export async function changePins(
       const { versions = index === null ? [] : [index] } = Object(value) as {
         versions?: unknown[];
       };
-      const isWhole = !isPartial || versions.length === changes.length + forNames.length;
+      const isWhole = !isPartial || versions.length === changes.length + further.length;
       if (!isWhole && versions.length < own.length)
         throw new AgentError(
           'conflict',
@@ -394,7 +414,7 @@ export async function changePins(
 
     const isConditional = changes.some(({ expectedVersion = null }) => expectedVersion !== null);
     return {
-      commands: repeat ? [repeat] : [...own, ...forNames, ...indexing, ...(isList ? [] : marks)],
+      commands: repeat ? [repeat] : [...own, ...further, ...indexing, ...(isList ? [] : marks)],
       isConditional,
       result,
     };

@@ -5,7 +5,7 @@ import type { PinRecord } from '../catalog/query-pins.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import { isPackPin } from '../wire/pin-kind.ts';
-import { latestRead, type PinDeps } from './api.ts';
+import { latestRead, localRead, type PinDeps } from './api.ts';
 import { existingPinRecord } from './listing.ts';
 
 export const reindexedAtOnce = 1000;
@@ -16,7 +16,7 @@ export function checkIndexing(deps: PinDeps): void {
     throw new AgentError('forbidden', 'this node does not index: index.enabled is false');
 }
 
-/** Has one pin indexed anew, or without `cid` the next page of all pins. */
+/** Has one pin indexed anew, or without `cid` the next page of the pins that may be indexed. */
 export async function reindex(
   deps: PinDeps,
   {
@@ -31,7 +31,9 @@ export async function reindex(
     cid === undefined
       ? (await deps.query('pins.list', { after, limit: reindexedAtOnce }, how)).value
       : { pins: [await existingPinRecord(deps, cid, how)], next: null };
-  const pins = page.pins.filter((pin) => !isPackPin(pin));
+  const cids = cid === undefined ? page.pins.map((pin) => pin.cid) : [];
+  const withheld = new Set((await deps.query('pins.unindexed', { cids }, localRead)).value);
+  const pins = page.pins.filter((pin) => !isPackPin(pin) && !withheld.has(pin.cid));
   if (cid !== undefined && pins.length === 0) throw new AgentError('not-found', `no pin ${cid}`);
   const commands = pins.map((pin) => requestIndexing(pin.cid, true));
   return commit(

@@ -42,11 +42,11 @@ async function withPolicies(
   const names = new Set([...holds.names, ...(ofName === undefined ? [] : [ofName])]);
   if (names.size === 0 || !(await deps.features.has('name-policies'))) return planned;
   let { min, max } = command;
-  let forName: SimpleCommand[] = [];
+  let further: SimpleCommand[] = [];
   for (const name of names) {
     const { value: record } = await deps.query('names.get', { name }, localRead);
     if (record !== null && name === ofName)
-      forName = [
+      further = [
         ...policyCommands(record, command, holds),
         ...(await recordNamePin(deps, name, command, holds)),
       ];
@@ -55,7 +55,7 @@ async function withPolicies(
       max = Math.max(max, record.settings.copies.max);
     }
   }
-  return { holds, command: { ...command, min, max }, forName };
+  return { holds, command: { ...command, min, max }, further };
 }
 
 export async function withNamePolicies(

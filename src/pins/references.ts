@@ -207,3 +207,7 @@ export async function resolveGraphNode(deps: Deps, node: string): Promise<string
   const { value: record } = await deps.query('names.get', { name: reference.name }, localRead);
   return record === null ? node : placeIn(deps, record, reference);
 }
+
+/** The path that the text gives below its CID or name. */
+export const pathIn = (text: string): string =>
+  versionReferenceOf(text)?.path.slice(1) ?? exactReferenceOf(text).names.join('/');

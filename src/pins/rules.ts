@@ -68,8 +68,8 @@ export type Change = PinChange | UnpinChange;
 export interface Planned {
   readonly holds: Holds;
   readonly command: SimpleCommand | AgentError;
-  /** Gives a name the copies and the rule of the command. */
-  readonly forName?: readonly SimpleCommand[];
+  /** These go with the command: they give a name its copies and rule, or end a public mark. */
+  readonly further?: readonly SimpleCommand[];
 }
 
 export interface Facts extends Fleet {

@@ -13,6 +13,7 @@ import { within } from '../system/deadline.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { PublishDeps } from './api.ts';
 import { publishCommands, unpublishCommands } from './rules.ts';
+import { type Allowed, guardStored } from './secret-guard.ts';
 
 /** Content that no node has yet must not hold up the answer to a change. */
 const checkMsMax: Ms = 2000;
@@ -48,14 +49,23 @@ export async function siteWarnings(deps: PublishDeps, cid: CidText): Promise<str
   }
 }
 
+export interface Marking {
+  readonly isPublic: boolean;
+  readonly timeoutMs: Ms;
+  readonly allowSecret?: Allowed;
+}
+
 /** A public name's current version stays public in any case, and the answer says so. */
 export async function setPublic(
   deps: PublishDeps,
   text: string,
-  { isPublic, timeoutMs }: { readonly isPublic: boolean; readonly timeoutMs: Ms },
-): Promise<{ cid: CidText; public: boolean }> {
+  { isPublic, timeoutMs, allowSecret }: Marking,
+): Promise<{ cid: CidText; public: boolean; notes: string[] }> {
   const how = latestRead(timeoutMs);
   const cid = await resolveCid(deps, text, how);
+  const { value: known } = await deps.query('pins.get', { cid }, how);
+  const opens = isPublic && known !== null && !(await isPublicRoot(deps, cid));
+  const notes = opens ? await guardStored(deps, { cid, path: known.name }, allowSecret) : [];
   async function propose(command: Command): Promise<CommandResult> {
     const result = await deps.propose(command, { idempotency: null, timeoutMs });
     // Another request has removed a row that this one read.
@@ -74,5 +84,5 @@ export async function setPublic(
   // Making a pin private waits for no other change.
   const change = { node: deps, subject: 'the public pins', timeoutMs };
   await (isPublic ? commitInOrder(change, propose, plan) : commit(propose, plan));
-  return { cid, public: await isPublicRoot(deps, cid, how) };
+  return { cid, public: await isPublicRoot(deps, cid, how), notes };
 }

@@ -23,4 +23,6 @@ export function publishCommands(
 }
 
 export const unpublishCommands = (cid: CidText, roots: PublicRoots): SimpleCommand[] =>
-  isMarked(cid, roots) || roots.stale.includes(cid) ? [unmarkPublic(cid)] : [];
+  [...roots.pins, ...roots.suspended].some((pin) => pin.cid === cid) || roots.stale.includes(cid)
+    ? [unmarkPublic(cid)]
+    : [];

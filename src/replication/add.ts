@@ -53,6 +53,8 @@ export interface AddOptions {
   readonly name?: string | undefined;
   /** A metadata row of an earlier add stays, whatever the name. */
   readonly keepsMetadata?: boolean | undefined;
+  /** No text of the content goes into the catalog, which every member and every backup has. */
+  readonly noIndex?: boolean | undefined;
   readonly bytesTotal: number | null;
   /** The next three options choose the nodes that get the blocks while they are cut. */
   readonly min?: number | undefined;
@@ -175,7 +177,7 @@ export function createAdding(deps: AddingDeps): Adding {
   ): Promise<StoredRoot> {
     const isHere = relay === null;
     const { isNew, ...item } = stored;
-    const { name, keepsMetadata } = options;
+    const { name, keepsMetadata, noIndex } = options;
     const { bytes, blocks } = item;
     const metadata = metadataCommand({
       cid: item.cid,
@@ -189,13 +191,15 @@ export function createAdding(deps: AddingDeps): Adding {
       addedBy: deps.node,
       head: seen.directory ? null : Buffer.concat(seen.head),
       paths: pathsInRoot(seen),
+      noIndex,
     });
     // New content is spared the read. If it has a row after all, the catalog refuses the entry.
     const isGuess = isNew && attempt === 1;
     const there = isGuess ? null : await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    const keepsRow = isTheirs || (there !== null && (keepsMetadata || name === undefined));
+    const keepsRow =
+      isTheirs || (there !== null && (keepsMetadata || (name === undefined && !noIndex)));
     const commands: SimpleCommand[] = keepsRow
       ? []
       : [{ ...metadata, ...(isGuess && { expectedVersion: 0 }) }];

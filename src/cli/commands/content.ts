@@ -13,6 +13,7 @@ import { importProfileDefault } from '../../content/formats/import-profile.ts';
 import { symlinkType } from '../../content/formats/media-type.ts';
 import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { symlinkTarget } from '../../content/formats/tar-folder.ts';
+import { unmatchedText } from '../../system/exclude.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -25,7 +26,6 @@ import {
   warnOfTooFewNodes,
   withCopies,
 } from '../copies.ts';
-import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
   localTreeOf,
@@ -39,9 +39,8 @@ import { keyValue, parseWholeNumber, repeated } from '../option-values.ts';
 import { contentAt, rootOfVersion, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
 import { createProgressBar } from '../progress.ts';
-import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
+import { guardTree, withSecretOption } from '../publish-guard.ts';
 import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
-import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapText } from '../terminal.ts';
 import { unpreservedText } from '../unpreserved.ts';
@@ -95,15 +94,11 @@ type Send = (how: UploadOptions) => Promise<AddedContent>;
 
 /** A null tree stands for standard input. */
 async function addOne(context: Context, path: string, tree: Tree | null): Promise<void> {
-  const { client, options } = context;
+  const { client } = context;
   if (tree !== null) tellOf(context, path, tree);
-  async function sendInput(how: UploadOptions): Promise<AddedContent> {
-    const { bytes, secret } = watchHead(process.stdin);
-    // After a refusal, an open pipe would keep the process alive.
-    const added = await uploadStream(client, bytes, how).finally(() => process.stdin.destroy());
-    if (options.public && !how.car) guardStream(context, added.cid, added.name, secret());
-    return added;
-  }
+  // After a refusal, an open pipe would keep the process alive.
+  const sendInput: Send = (how) =>
+    uploadStream(client, process.stdin, how).finally(() => process.stdin.destroy());
   const send: Send = tree ? (how) => upload(client, path, tree, how) : sendInput;
   await store(context, { title: path, path }, tree, send);
 }
@@ -178,9 +173,8 @@ async function store(
   }
   if (options.label !== undefined)
     await addLabels(client, { ...added, roots }, options.label as Labels);
-  if (options.public && car) for (const root of roots) await guardStored(context, root);
   let marked = '';
-  for (const root of roots) marked += await markAsAsked(context, root);
+  for (const root of roots) marked += await markAsAsked(context, root, tree !== null && !car);
   if (min !== undefined) await warnOfTooFewNodes(context, added.min);
   print({ ...added, hidden: tree?.hidden ?? [] }, () => {
     if (options.quiet === true) return [given, ...roots.slice(1), ''].join('\n');

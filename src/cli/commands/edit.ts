@@ -19,13 +19,7 @@ import { parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
-import {
-  guardDestination,
-  guardInput,
-  guardStored,
-  guardTree,
-  withSecretOption,
-} from '../publish-guard.ts';
+import { guardDestination, guardTree, secretQuery, withSecretOption } from '../publish-guard.ts';
 import { warnOfRules } from '../site-options.ts';
 import { clean, firstOf } from '../table.ts';
 import { currentOf, movedText } from './name.ts';
@@ -102,7 +96,13 @@ async function edit(
     throw new ExitError('usage', `one command changes one name, not @${name} and @${other}`);
   const { ifVersion: expectedVersion, yes } = optionsOf(context);
   const send = (confirmPublic: boolean): Promise<NameWritten> =>
-    context.client.editNameFiles({ name, expectedVersion, confirmPublic, body: { changes } });
+    context.client.editNameFiles({
+      name,
+      expectedVersion,
+      confirmPublic,
+      ...secretQuery(context),
+      body: { changes },
+    });
   const done = await send(yes === true).catch(async (thrown: unknown) => {
     if (!(thrown instanceof ClientError)) throw thrown;
     // If the name itself is missing, this says so.
@@ -165,8 +165,8 @@ async function put(context: Context): Promise<void> {
   let expectedVersion = optionsOf(context).ifVersion;
   for (const [at, { local, tree, path }] of uploads.entries()) {
     const progress = createProgressBar(io, local, tree?.bytes ?? null);
-    const input = isPublic && tree === null ? await guardInput(context, path) : process.stdin;
-    const file = tree === null ? input : readLocalFile(local, progress.add);
+    const allowed = secretQuery(context, isPublic && tree !== null);
+    const file = tree === null ? process.stdin : readLocalFile(local, progress.add);
     const body = tree?.isFolder ? tarOfLocalTree(local, tree, progress.add) : Readable.from(file);
     let localFailure: Error | null = null;
     body.on('error', (error) => {
@@ -174,7 +174,7 @@ async function put(context: Context): Promise<void> {
     });
     const contentType = tree?.isFolder ? 'application/x-tar' : 'application/octet-stream';
     const done = await client
-      .putNameFile({ name, path, expectedVersion, contentType, body })
+      .putNameFile({ name, path, expectedVersion, ...allowed, contentType, body })
       .catch((thrown: unknown) => Promise.reject(localFailure ?? thrown))
       .finally(() => {
         progress.end();
@@ -234,10 +234,6 @@ async function copyOf(context: Context, text: string, target: Place): Promise<Ch
   // An earlier version of a folder returns to its place, and not into itself.
   const isReturn = isOwn && place.path === target.path;
   const path = isInto && !isReturn ? posix.join(target.path, last) : target.path;
-  if ((await currentOf(context, target.name))?.public) {
-    await guardStored(context, source);
-    guardDestination(context, path, text);
-  }
   return { type: 'put', path, source };
 }
 

@@ -19,7 +19,7 @@ import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
 import { parseWholeNumber } from '../option-values.ts';
 import { keepOption, ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
-import { guardStored, withSecretOption } from '../publish-guard.ts';
+import { secretQuery, withSecretOption } from '../publish-guard.ts';
 import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
@@ -98,12 +98,10 @@ async function set(context: Context): Promise<void> {
     ...copies,
     ...(domain === false && { domain: null }),
   };
-  const needsCurrent = isPublic === undefined || min !== undefined;
-  const before = needsCurrent ? await currentOf(context, nameIn(context)) : null;
-  if (isPublic ?? before?.public) await guardStored(context, body.cid);
+  const before = min === undefined ? null : await currentOf(context, nameIn(context));
+  const query = { name: nameIn(context), expectedVersion: ifVersion, ...secretQuery(context) };
   const done = await withCopies(context, {
-    send: (wait) =>
-      client.putName({ name: nameIn(context), expectedVersion: ifVersion, ...wait, body }),
+    send: (wait) => client.putName({ ...query, ...wait, body }),
     find: pinOfCid(client, body.cid),
   });
   if (done.queued)
@@ -123,13 +121,8 @@ async function set(context: Context): Promise<void> {
 async function rollback(context: Context): Promise<void> {
   const { to, ifVersion: expectedVersion } = context.options as Options;
   const name = nameIn(context);
-  if ((await currentOf(context, name))?.public) {
-    const { versions, stranded = [] } = await context.client.getNameHistory({ name });
-    const all = [...versions, ...stranded];
-    const earlier = to === undefined ? versions[1] : all.find(({ version }) => version === to);
-    if (earlier !== undefined) await guardStored(context, earlier.cid);
-  }
-  const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
+  const query = { name, expectedVersion, ...secretQuery(context) };
+  const done = await context.client.rollbackName({ ...query, body: { to } });
   warnOfRules(context, done);
   const source = to === undefined ? 'the previous version' : `version ${to}`;
   const did = context.io.screen && done.moved ? `brought back the files of ${source}\n` : '';

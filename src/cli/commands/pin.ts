@@ -22,7 +22,7 @@ import {
 import { durationMsOrNever, keyValue, parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, withRuleOptions, withWaitOptions } from '../pin-options.ts';
-import { guardStored, withSecretOption } from '../publish-guard.ts';
+import { withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
@@ -236,7 +236,6 @@ export function addPinCommands(program: Command, act: Act): void {
         const given = asGiven(
           await withPinResolved(client, cid, { isEnding: 'expiresInMs' in end }),
         );
-        if (options.public === true) await guardStored(context, given);
         // The mark of an existing pin is a setting, and must not depend on the pin's copies.
         const isMarking =
           options.public !== undefined &&

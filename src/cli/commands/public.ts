@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { PublicList } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
+import { secretQuery } from '../publish-guard.ts';
 import { warnOfRules } from '../site-options.ts';
 import { tableOf } from '../table.ts';
 
@@ -12,10 +13,16 @@ export const publicText = (url: string | null): string =>
     : `public at ${url}\n`;
 
 /** Applies `--public` or `--no-public` to a pin, and returns the line that says so. */
-export async function markAsAsked(context: Context, cid: string): Promise<string> {
+export async function markAsAsked(
+  context: Context,
+  cid: string,
+  isLocalTree = false,
+): Promise<string> {
   const { client, options } = context;
   if (options.public === undefined) return '';
-  const done = await (options.public ? client.publishPin({ cid }) : client.unpublishPin({ cid }));
+  const done = await (options.public
+    ? client.publishPin({ cid, ...secretQuery(context, isLocalTree) })
+    : client.unpublishPin({ cid }));
   warnOfRules(context, done);
   if (!done.public) return 'not public, unless it is part of something that is\n';
   return (options.public ? '' : "still a public name's version, so ") + publicText(done.url);

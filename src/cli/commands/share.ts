@@ -6,7 +6,8 @@ import { shareSecondsMax } from '../../publish/shares/rules.ts';
 import { shareIdOf, shareSecret } from '../../wire/share.ts';
 import type { Act, Context } from '../command.ts';
 import { withNewestPin } from '../pin-name.ts';
-import { guardStored, withSecretOption } from '../publish-guard.ts';
+import { secretQuery, withSecretOption } from '../publish-guard.ts';
+import { warnOfRules } from '../site-options.ts';
 import { clean, tableOf } from '../table.ts';
 import { wrapForTerminal } from '../terminal.ts';
 
@@ -24,8 +25,9 @@ function lifetimeMs(text: string): number {
 async function create(context: Context): Promise<void> {
   const { client, io, args, options, print, json } = context;
   const path = await withNewestPin(context, args[0] ?? '');
-  await guardStored(context, path, 'Share a file or folder without it');
-  const made = await client.createShare({ body: { path, ttlSeconds: Number(options.for) / 1000 } });
+  const body = { path, ttlSeconds: Number(options.for) / 1000 };
+  const made = await client.createShare({ ...secretQuery(context), body });
+  warnOfRules(context, made);
   // Only the link goes to standard output, so that a script can capture it.
   print(made, () => `${made.url ?? made.urlPath}\n`);
   if (json) return;
@@ -38,7 +40,12 @@ async function create(context: Context): Promise<void> {
 
 async function list({ client, print }: Context): Promise<void> {
   const { shares } = await client.listShares();
-  const rows = shares.map(({ id, path, createdBy, expiresAt }) => [id, path, createdBy, expiresAt]);
+  const rows = shares.map(({ id, path, createdBy, expiresAt, suspended }) => [
+    id,
+    path,
+    createdBy,
+    suspended ? `${expiresAt} (suspended)` : expiresAt,
+  ]);
   const head = ['ID', 'PATH', 'BY', 'ENDS'];
   print({ shares }, () => (rows.length === 0 ? 'no shares\n' : tableOf(head, rows)));
 }

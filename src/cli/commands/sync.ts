@@ -2,10 +2,10 @@
 
 import type { Command } from 'commander';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { unmatchedText } from '../../system/exclude.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';
-import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import { ownsProcess } from '../io.ts';
 import { localTreeOf, type TreeFilter } from '../local-tree.ts';

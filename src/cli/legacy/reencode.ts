@@ -67,7 +67,8 @@ async function pinMended(client: Client, old: Pin, dag: MendedDag, index: boolea
   const end = known === null && { expiresAt: old.expiresAt };
   await client.putPin({ cid, body: { labels, ...end } });
   const { pins: published } = await client.listPublic();
-  if (published.some((pin) => pin.cid === old.cid)) await client.publishPin({ cid });
+  if (published.some((pin) => pin.cid === old.cid))
+    await client.publishPin({ cid, allowSecret: ['*'] });
   const renamed = ownName.slice(0, nameCharactersMax - oldSuffix.length) + oldSuffix;
   await client.putPin({ cid: old.cid, body: { name: renamed } });
 }

@@ -15,8 +15,8 @@ import {
   importFolderNode,
   type TreeNode,
 } from '../../content/formats/unixfs-import.ts';
+import { watchHead } from '../../publish/secrets.ts';
 import type { Tree, TreeItem } from '../local-tree.ts';
-import { watchHead } from '../secrets.ts';
 import { openStable } from '../stable-file.ts';
 import type { BuiltFolder, FileCache } from './file-cache.ts';
 import {

@@ -9,7 +9,7 @@ import { hasCopies, outcomeText, pinOfCid, warnOfTooFewNodes, withCopies } from 
 import { ExitError } from '../exit-code.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
-import { guardTree } from '../publish-guard.ts';
+import { guardTree, secretQuery } from '../publish-guard.ts';
 import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.ts';
 import { clean, sizeOf } from '../table.ts';
 import { type Comparison, compareWithStored, deltaCar } from './delta.ts';
@@ -85,13 +85,14 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
   const { min, max, index, full } = optionsOf(context);
   const expectedVersion = old?.version ?? 0;
   const find = pinOfCid(client, `${dag.root}`);
+  const allowed = secretQuery(context, true);
   const isSame = old?.cid === `${dag.root}` && !full;
   const pin = isSame ? await client.getPin({ cid: old.cid }).catch(asMissing) : null;
   // Otherwise the agent checks each block that is left out, and says if no node has it.
   if (pin !== null && !('detail' in pin) && pin.verified) {
     const body = { cid: pin.cid, ...settings };
     const same = await withCopies(context, {
-      send: (wait) => client.putName({ name, expectedVersion, ...wait, body }),
+      send: (wait) => client.putName({ name, expectedVersion, ...allowed, ...wait, body }),
       find,
       wait: hasCopies(pin) ? undefined : true,
     });
@@ -114,7 +115,8 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
     body.on('error', (error) => {
       if (error instanceof ExitError) localFailure = error;
     });
-    const query = { name, expectedVersion, ...settings, min, max, index, bytes };
+    const indexing = index === false ? { index } : {};
+    const query = { name, expectedVersion, ...settings, ...allowed, min, max, ...indexing, bytes };
     try {
       const done = await withCopies(context, {
         send: (wait) => client.addNameContent({ ...query, ...wait, body }),

@@ -17,6 +17,9 @@ const fetchMsMax = 15 * 60_000;
 /** A build yields to the agent, but still finishes on a busy machine. */
 const niceness = 5;
 
+/** These protocols prove neither the server nor the data. `TRANSPORT::` may come before them. */
+const unauthenticated = /^(\w+::)?(http|git|ftp):\/\//i;
+
 export interface Offer {
   readonly id: string;
   /** Fetches the release into an empty folder, and returns the path of its tarball. */
@@ -73,6 +76,11 @@ function fileOffer(file: string, sha256: string): Offer {
 /** The full name of a ref and its commit. As in git, a tag comes before a branch. */
 async function lookUp(url: string, ref: string): Promise<{ name: string; id: string }> {
   if (releaseIdPattern.test(ref.toLowerCase())) return { name: ref, id: ref.toLowerCase() };
+  if (unauthenticated.test(url))
+    throw new Error(
+      `update.source: anybody on the path can change what '${ref}' is at such a URL; ` +
+        'use https or ssh, or give a full commit id',
+    );
   const listed = await git(['ls-remote', '--', url, ref, `${ref}^{}`], askMsMax);
   const lines = listed.split('\n').map((line) => line.split('\t'));
   const idOf = (name: string) => lines.find(([, found]) => found === name)?.[0];

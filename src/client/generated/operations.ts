@@ -240,6 +240,8 @@ export const operations = {
     effect: 'cluster',
     upload: 'application/vnd.ipld.car',
   },
+  listSuspended: { method: 'GET', path: '/v1/suspended', effect: 'none', confirms: 'always' },
+  resumeSuspended: { method: 'POST', path: '/v1/suspended/resume', effect: 'cluster' },
   listDaemons: { method: 'GET', path: '/v1/daemons', effect: 'none' },
   getDaemon: { method: 'GET', path: '/v1/daemons/{type}', effect: 'none' },
   updateDaemon: { method: 'PUT', path: '/v1/daemons/{type}', effect: 'node' },

@@ -906,6 +906,8 @@ export interface Operations {
       force?: boolean;
       /** @default "unknown" */
       owner?: string;
+      /** Postpones the rotation of the network key that follows a removal */
+      keepKey?: boolean;
     };
     answer: Forgotten;
   };
@@ -1150,6 +1152,8 @@ export interface Operations {
       /** Counts from the end of the body; 60 s by default */
       timeoutMs?: number;
       expectedVersion?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       contentType?: 'application/octet-stream' | 'application/x-tar';
     };
     upload: true;
@@ -1175,6 +1179,8 @@ export interface Operations {
       timeoutMs?: number;
       expectedVersion?: number;
       confirmPublic?: boolean;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       body: {
         changes: (
           | {
@@ -1242,6 +1248,8 @@ export interface Operations {
       name: string;
       timeoutMs?: number;
       expectedVersion?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       /**
        * By default, new content is answered once it has `min` copies. `false` answers at
        * once; `true` also waits for content that no member has, and after a change of
@@ -1308,6 +1316,8 @@ export interface Operations {
       name: string;
       timeoutMs?: number;
       expectedVersion?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       keep?: number;
       public?: boolean;
       /** One domain or several; the others redirect to the first */
@@ -1316,6 +1326,7 @@ export interface Operations {
       previousFilesMs?: number;
       min?: number;
       max?: number;
+      /** By default as for the last version */
       index?: boolean;
       bytes?: number;
       /**
@@ -1337,6 +1348,8 @@ export interface Operations {
       name: string;
       timeoutMs?: number;
       expectedVersion?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       body?: {
         to?: number;
       } | null;
@@ -1398,6 +1411,8 @@ export interface Operations {
     input: {
       cid: string;
       timeoutMs?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
     };
     answer: PublicWritten;
   };
@@ -1413,6 +1428,8 @@ export interface Operations {
   createShare: {
     input: {
       timeoutMs?: number;
+      /** Globs of paths that may be public, although they look secret; repeat it for each */
+      allowSecret?: string[];
       body: {
         /** @NAME or a pin's CID, optionally with a path */
         path: string;
@@ -1830,6 +1847,8 @@ export interface Operations {
       name: string;
       body?: {
         reason?: string;
+        /** Postpones the rotation of the network key that follows a removal */
+        keepKey?: boolean;
       } | null;
     };
     answer: Revocation;
@@ -1856,7 +1875,7 @@ export interface Operations {
       only: string | null;
       /** Set if it is an S3 key too */
       accessKeyId: string | null;
-      state: 'active' | 'expired' | 'revoked' | 'unsigned';
+      state: 'active' | 'expired' | 'revoked' | 'unsigned' | 'suspended';
       createdAt: string;
       createdBy: string;
       expiresAt: string | null;
@@ -2296,9 +2315,11 @@ export interface Operations {
         force?: boolean;
         /** @default "unknown" */
         owner?: string;
+        /** Postpones the rotation of the network key that follows a removal */
+        keepKey?: boolean;
       } | null;
     };
-    answer: Done;
+    answer: Left;
   };
   /** The pause in force, or null */
   getPause: {
@@ -2526,6 +2547,30 @@ export interface Operations {
     };
     upload: true;
     answer: BackupCids;
+  };
+  /** The public names and pins, shares and tokens that a restore has suspended */
+  listSuspended: {
+    input: {
+      /** `local` reads this node's copy without asking the leader, so it may be old */
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
+    answer: {
+      suspended: ListSuspendedSuspended[];
+    };
+  };
+  /** Opens again what a restore has suspended */
+  resumeSuspended: {
+    input: {
+      timeoutMs?: number;
+      body: {
+        ids?: string[];
+        all?: true;
+      };
+    };
+    answer: {
+      resumed: ListSuspendedSuspended[];
+    };
   };
   /** The daemons of a node, as of their last probe */
   listDaemons: {
@@ -3331,7 +3376,14 @@ export interface Resources {
 }
 export interface Forgotten {
   done: true;
+  keyRotation?: KeyRotation;
   peerId: string;
+}
+export interface KeyRotation {
+  /** `due`: the leader rotates it. `needless`: the key opens nothing to that machine */
+  state: 'due' | 'kept' | 'blocked' | 'needless';
+  /** Why it is `blocked` */
+  why: string | null;
 }
 export interface LoopList {
   loops: Loop[];
@@ -3829,6 +3881,8 @@ export interface ShareCreated extends Share {
   url: string | null;
   /** The path of the link, which every public gateway of the cluster serves */
   urlPath: string;
+  /** What is hidden, or was not checked for secrets */
+  warnings?: string[];
 }
 export interface Share {
   id: string;
@@ -3840,6 +3894,8 @@ export interface Share {
   /** The id of a token */
   createdBy: string;
   expiresAt: string;
+  /** Set while a restore has suspended it */
+  suspended?: boolean;
 }
 export interface ShareList {
   shares: Share[];
@@ -4071,6 +4127,7 @@ export interface RoleChange {
 export interface Revocation {
   revoked: string;
   peerId: string;
+  keyRotation?: KeyRotation;
 }
 export interface NetworkKeys {
   keys: {
@@ -4481,8 +4538,9 @@ export interface Drain {
   }[];
   allocated: number | null;
 }
-export interface Done {
+export interface Left {
   done: true;
+  keyRotation?: KeyRotation;
 }
 export interface PauseInForce {
   pause: Pause | null;
@@ -4492,6 +4550,9 @@ export interface Pause {
   reason: string;
   since: string;
   until: string | null;
+}
+export interface Done {
+  done: true;
 }
 export interface SafeToStop {
   safe: boolean;
@@ -5387,12 +5448,18 @@ type ListApiTokensTokens = {
   only: string | null;
   /** Set if it is an S3 key too */
   accessKeyId: string | null;
-  state: 'active' | 'expired' | 'revoked' | 'unsigned';
+  state: 'active' | 'expired' | 'revoked' | 'unsigned' | 'suspended';
   createdAt: string;
   createdBy: string;
   expiresAt: string | null;
   revokedAt: string | null;
   revokedBy: string | null;
+};
+type ListSuspendedSuspended = {
+  /** @NAME, a pin's CID, share:ID or token:ID */
+  id: string;
+  kind: 'name' | 'pin' | 'share' | 'token';
+  title: string;
 };
 type StartDaemonInput = {
   type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';

@@ -14,6 +14,7 @@ import { type AskedChange, askedChanges } from '../../wire/edit-message.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import {
+  allowSecret,
   expectedVersion,
   expectedVersionOf,
   idempotencyKeyOf,
@@ -133,7 +134,7 @@ export function createNameFileRoutes(
       access: 'write',
       forOneName: byNameParam,
       params,
-      query,
+      query: query.extend({ allowSecret }),
       streams: bodyTypes,
       takesAnyFile: true,
       headers: { ...conditions, 'If-None-Match': '* : nothing may be at the path yet' },
@@ -147,7 +148,7 @@ export function createNameFileRoutes(
         const source = request.body ?? Readable.from([]);
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `send the file as ${bodyTypes.join(' or ')}`);
-        const how = { name, expectedVersion, timeoutMs: query.timeoutMs };
+        const how = { ...query, name, expectedVersion };
         const put = { path: isTar ? withoutEndSlash(path) : path, ...expected };
         if (checksFirst(request, given))
           await references.checkPutCondition(name, put, query.timeoutMs ?? timeoutMsDefault);
@@ -191,7 +192,7 @@ export function createNameFileRoutes(
       access: 'write',
       forOneName: byNameParam,
       params: z.object({ name: nameField }),
-      query: query.extend({ confirmPublic: z.stringbool().default(false) }),
+      query: query.extend({ confirmPublic: z.stringbool().default(false), allowSecret }),
       body: z.strictObject({ changes: askedChanges }),
       headers: { 'If-Match': 'The version in quotes that the name must have' },
       answers: { ...answers, 404: { description: 'Nothing is at a path that a change needs' } },

@@ -28,6 +28,7 @@ import { previousFilesMsMax } from '../../wire/previous-files.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import {
+  allowSecret,
   confirmMany,
   expectedVersion,
   expectedVersionOf,
@@ -50,6 +51,7 @@ import { shownFallback } from './public.ts';
 const params = z.object({ name: nameField });
 const readQuery = z.strictObject(readFields);
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
+const moveQuery = writeQuery.extend({ allowSecret });
 const oneDomain = z.string().overwrite(asciiDomain).refine(isSiteDomain, takesDomain);
 const domain = z
   .union([oneDomain, z.array(oneDomain).max(domainsMax)])
@@ -107,9 +109,9 @@ export function createNameRoutes(
   }
 
   async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
-    const { cid, version, settings, moved, verified, queued } = done;
+    const { cid, version, settings, moved, verified, queued, notes = [] } = done;
     const cidPublic = settings.public || (await published.has(cid));
-    const ofSite = settings.public ? await published.check(cid) : [];
+    const ofSite = settings.public ? [...notes, ...(await published.check(cid))] : [];
     const conflict = await names.ruleConflict({ name, cid, settings });
     const warnings = conflict === null ? ofSite : [...ofSite, conflict];
     const outcome = { cidPublic, moved, warnings, verified, queued };
@@ -124,7 +126,7 @@ export function createNameRoutes(
 
   async function move(
     { request, reply }: Exchange,
-    query: z.infer<typeof writeQuery>,
+    query: z.infer<typeof moveQuery>,
     wanted: Pick<Move, 'name' | 'settings' | 'copies' | keyof Waiting>,
     to: Destination,
   ): Promise<Sent<'NameWritten'>> {
@@ -132,7 +134,8 @@ export function createNameRoutes(
     const key = idempotencyKeyOf(request);
     const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
     const keyed = key === null ? null : { request: shortHash(identity), key: shortHash(key) };
-    const how = { gatewayDomain, expectedVersion: expected, timeoutMs: query.timeoutMs };
+    const { timeoutMs, allowSecret } = query;
+    const how = { gatewayDomain, expectedVersion: expected, timeoutMs, allowSecret };
     const done = await names.move(callerOf(request), { ...wanted, ...how, keyed }, to);
     reply.header('etag', `"${done.version}"`);
     return written(wanted.name, done);
@@ -263,7 +266,7 @@ export function createNameRoutes(
       summary: 'Points a name to a CID, and pins that',
       access: 'write',
       params,
-      query: writeQuery.extend(waitFields),
+      query: moveQuery.extend(waitFields),
       body: z.strictObject({
         cid: cidField,
         keep: z.int().min(1).max(keepMax).optional(),
@@ -299,7 +302,7 @@ export function createNameRoutes(
       summary: "Stores a CAR, which may leave out the current version's blocks, as a new version",
       access: 'write',
       params,
-      query: writeQuery.extend({
+      query: moveQuery.extend({
         keep: wholeNumber(1, keepMax).optional(),
         public: z.stringbool().optional(),
         domain: domain.optional(),
@@ -307,7 +310,7 @@ export function createNameRoutes(
         previousFilesMs: wholeNumber(0, previousFilesMsMax).optional(),
         min: wholeNumber(1, 100).optional(),
         max: wholeNumber(1, 100).optional(),
-        index: z.stringbool().default(true),
+        index: z.stringbool().optional().describe('By default as for the last version'),
         bytes: wholeNumber(0).optional(),
         ...waitFields,
       }),
@@ -319,7 +322,10 @@ export function createNameRoutes(
         503: { description: 'No node has a block that the CAR leaves out' },
         504: lacksCopies,
       },
-      handle: async ({ params: { name }, query: { wait, waitMs, ...query } }, exchange) => {
+      handle: async (
+        { params: { name }, query: { wait, waitMs, allowSecret, ...query } },
+        exchange,
+      ) => {
         const { request } = exchange;
         const { min, max, index, bytes, timeoutMs, expectedVersion: given, ...settings } = query;
         const source = request.body;
@@ -330,6 +336,7 @@ export function createNameRoutes(
           name,
           settings,
           timeoutMs,
+          allowSecret,
           gatewayDomain,
           expectedVersion: expected,
           ...waitingOf({ wait, waitMs }, exchange),
@@ -347,7 +354,7 @@ export function createNameRoutes(
       summary: 'Makes a new version with the CID of version `to`, by default of the previous one',
       access: 'write',
       params,
-      query: writeQuery,
+      query: moveQuery,
       body: z.strictObject({ to: z.int().min(1).optional() }).nullish(),
       headers: moveHeaders,
       answers: { 200: moved, 404: { description: 'No such name or version' } },

@@ -6,11 +6,12 @@ import { type PublicAddress, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Pinset } from '../agent.ts';
-import { readFields, timeoutMs } from '../server/fields.ts';
+import { allowSecret, readFields, timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const params = z.object({ cid: cidField });
 const query = z.strictObject({ timeoutMs });
+const publishQuery = query.extend({ allowSecret });
 const written = { description: 'Committed and applied', schema: 'PublicWritten' } as const;
 
 /** The previous version whose files are served now, or null. */
@@ -23,9 +24,9 @@ export function createPublicRoutes(
   { published }: Pick<Pinset, 'published'>,
   publicAddress: () => PublicAddress | null,
 ): Route[] {
-  async function set(text: string, isPublic: boolean, { timeoutMs }: z.infer<typeof query>) {
-    const state = await published.set(text, { isPublic, timeoutMs });
-    const warnings = isPublic ? await published.check(state.cid) : [];
+  async function set(text: string, isPublic: boolean, how: z.infer<typeof publishQuery>) {
+    const { notes, ...state } = await published.set(text, { isPublic, ...how });
+    const warnings = isPublic ? [...notes, ...(await published.check(state.cid))] : [];
     return { ...state, url: state.public ? publicUrlOf(publicAddress(), state) : null, warnings };
   }
 
@@ -68,8 +69,12 @@ export function createPublicRoutes(
       summary: 'Lets the public gateway serve a pin',
       access: 'write',
       params,
-      query,
-      answers: { 200: written, 404: { description: 'Not pinned' } },
+      query: publishQuery,
+      answers: {
+        200: written,
+        404: { description: 'Not pinned' },
+        409: { description: 'It looks secret' },
+      },
       handle: ({ params, query }) => set(params.cid, true, query),
     }),
     route({

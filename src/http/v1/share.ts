@@ -8,7 +8,7 @@ import { cidField } from '../../wire/pin-fields.ts';
 import { type ShareRow, shareId, shareIdOf, sharePathPrefix } from '../../wire/share.ts';
 import type { Pinset } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { orDuration, readFields, timeoutMs } from '../server/fields.ts';
+import { allowSecret, orDuration, readFields, timeoutMs } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
 function shown(share: ShareRow): Sent<'Share'> {
@@ -21,6 +21,7 @@ function shown(share: ShareRow): Sent<'Share'> {
     createdAt: timeText(share.createdAtMs),
     createdBy,
     expiresAt: timeText(share.expiresAtMs),
+    ...(share.isSuspended && { suspended: true }),
   };
 }
 
@@ -41,7 +42,7 @@ export function createShareRoutes(
       url: '/v1/shares',
       summary: 'Makes a secret link to a file or folder as it is now',
       access: 'write',
-      query: z.strictObject({ timeoutMs }),
+      query: z.strictObject({ timeoutMs, allowSecret }),
       body: z.strictObject({
         path: cidField.describe("@NAME or a pin's CID, optionally with a path"),
         ttlSeconds: orDuration(z.number().min(1).max(shareSecondsMax), 1000),
@@ -49,14 +50,16 @@ export function createShareRoutes(
       answers: {
         201: { description: 'The share; its link is shown only here', schema: 'ShareCreated' },
         404: { description: 'Not pinned, or nothing is there under this path' },
-        409: { description: 'A pin that expires sooner, or a member before release 0.4' },
+        409: {
+          description: 'It looks secret, a pin that expires sooner, or a member before release 0.4',
+        },
       },
       handle: async ({ query, body: { path, ttlSeconds } }, { request, reply }) => {
         const asked = { ...query, path, ttlMs: ttlSeconds * 1000 };
-        const { share, secret } = await shares.create(callerOf(request), asked);
+        const { share, secret, warnings } = await shares.create(callerOf(request), asked);
         const urlPath = urlPathOf(share, secret);
         reply.code(201).header('cache-control', 'no-store');
-        return { ...shown(share), url: shareUrlOf(publicAddress(), urlPath), urlPath };
+        return { ...shown(share), url: shareUrlOf(publicAddress(), urlPath), urlPath, warnings };
       },
     }),
     route({

@@ -52,7 +52,7 @@ export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindSha
     cached(sha256, () => read(sha256, localRead));
 
   const isActive = (share: ShareRow | null): share is ShareRow =>
-    share !== null && !hasEnded(share, shareClockMs(deps));
+    share !== null && !share.isSuspended && !hasEnded(share, shareClockMs(deps));
 
   function mayAskForUnknown(): boolean {
     refill(lookups, unknownSecrets.burst, unknownSecrets.pauseMs, performance.now());

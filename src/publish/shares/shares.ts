@@ -19,6 +19,7 @@ import { checkUnlimited } from '../../pins/rights.ts';
 import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
 import type { PublishDeps } from '../api.ts';
+import { type Allowed, guardStored } from '../secret-guard.ts';
 import { checkNewShare, hasEnded, shareCommands, sharesMax, sourcePinOf } from './rules.ts';
 
 export interface ShareRequest {
@@ -26,6 +27,7 @@ export interface ShareRequest {
   readonly path: string;
   readonly ttlMs: Ms;
   readonly timeoutMs: Ms;
+  readonly allowSecret?: Allowed;
 }
 
 /** The time by which shares end. One wrong clock, even this node's, does not change it. */
@@ -79,20 +81,22 @@ async function locate(deps: PublishDeps, path: string, how: Reading) {
   });
   const cid: CidText = pinTargetOf(`${target}`).cid;
   const name = names.at(-1) ?? versionReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
-  return { root, pin, cid, name, isFolder: type === 'directory' || type === 'object' };
+  const inner = names.join('/') || name;
+  return { root, pin, cid, name, inner, isFolder: type === 'directory' || type === 'object' };
 }
 
 /** The secret is returned here and stored nowhere. */
 export async function createShare(
   deps: PublishDeps,
   caller: Rights,
-  { path, ttlMs, timeoutMs }: ShareRequest,
-): Promise<{ share: ShareRow; secret: string }> {
+  { path, ttlMs, timeoutMs, allowSecret }: ShareRequest,
+): Promise<{ share: ShareRow; secret: string; warnings: string[] }> {
   checkUnlimited(caller, 'write');
   const how = latestRead(timeoutMs);
   await deps.features.require('shares');
   const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
-  const { root, pin, ...found } = await locate(deps, path, how);
+  const { root, pin, inner, ...found } = await locate(deps, path, how);
+  const warnings = await guardStored(deps, { cid: found.cid, path: inner }, allowSecret);
   const change = { node: deps, subject: 'the shares', timeoutMs };
   return commitInOrder(change, proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
     const { value: fence } = await deps.query('index.get', limitFenceAt('shares'), how);
@@ -115,7 +119,7 @@ export async function createShare(
       ...shareCommands(share, own, source, pin),
       ...passLimitFence('shares', fence, sharesMax - shares),
     ];
-    return { commands, result: () => ({ share, secret }) };
+    return { commands, result: () => ({ share, secret, warnings }) };
   });
 }
 

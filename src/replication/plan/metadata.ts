@@ -22,6 +22,8 @@ export interface AddedContent {
   readonly head: Uint8Array | null;
   /** Paths in a folder, the first few. */
   readonly paths: readonly string[];
+  /** The record then has nothing of the content, and remembers that choice. */
+  readonly noIndex?: boolean | undefined;
 }
 
 export const metadataCharactersMax = 16_384;
@@ -61,8 +63,9 @@ export function linksInText(text: string): string[] {
  * distinguish this record from one that a user wrote, and remove it with the pin.
  */
 export function metadataCommand(content: AddedContent): CommandOf<'index.put'> {
-  const text = textOfHead(content.head);
-  const paths = content.paths.slice(0, pathsMax);
+  const { noIndex } = content;
+  const text = noIndex ? '' : textOfHead(content.head);
+  const paths = noIndex ? [] : content.paths.slice(0, pathsMax);
   return {
     type: 'index.put',
     index: 'content_metadata',
@@ -79,6 +82,7 @@ export function metadataCommand(content: AddedContent): CommandOf<'index.put'> {
       labels: { ...content.labels },
       addedAtMs: content.addedAtMs,
       addedBy: content.addedBy,
+      ...(noIndex && { noIndex }),
     },
     expectedVersion: null,
   };

@@ -75,7 +75,8 @@ test("the API's tar and the gateway's have the same entries, modes and times", a
   write('site/large', 'x'.repeat(1_100_000));
   const { cid } = JSON.parse((await run(['add', '--preserve', '--json', `${home}/site`])).out);
   async function entriesAt(path: string): Promise<string[]> {
-    const input = Buffer.from(await (await fetch(url + path)).arrayBuffer());
+    const headers = { authorization: `Bearer ${token}` };
+    const input = Buffer.from(await (await fetch(url + path, { headers })).arrayBuffer());
     const lines = execFileSync('tar', ['-tv', '--full-time'], { input, encoding: 'utf8' });
     // The first entry is the folder itself, which the gateway names by its CID.
     return lines.replaceAll(`${cid}/`, '').replace(/\/$/gm, '').trim().split('\n').slice(1);

@@ -13,7 +13,7 @@ vi.mock('node:os', async (original) => ({
 test('only a command that uses the home folder needs one', async () => {
   const { home, run } = await commandLine();
   const env = { HOME: undefined, BELLWETHER_TOKEN: undefined };
-  expect(await run(['pin', 'ls'], env)).toMatchObject({ code: 0 });
+  expect(await run(['leader'], env)).toMatchObject({ code: 0 });
   expect(await run(['config', 'check', '--data', home], env)).toMatchObject({ code: 0 });
   for (const [argv, text] of [
     [['config', 'check'], 'name a data folder with --data'],

@@ -29,7 +29,8 @@ test('every command and route takes every spelling of a CID', async () => {
         out: expect.stringContaining(cid),
       });
     const encoded = encodeURIComponent(text);
-    expect(await (await fetch(`${url}/v1/content/${encoded}`)).text()).toBe('hello');
+    const headers = { authorization: `Bearer ${token}` };
+    expect(await (await fetch(`${url}/v1/content/${encoded}`, { headers })).text()).toBe('hello');
     expect((await send('PUT', `/v1/pins/${encoded}`, '{}')).body).toMatchObject({ cid });
     expect((await send('POST', '/v1/pins', JSON.stringify({ cid: text }))).body).toMatchObject({
       cid,
@@ -95,7 +96,7 @@ test('a token file holds one line, in UTF-8 or UTF-16', async () => {
 test('a token file that nobody named and that cannot be read counts as none', async () => {
   const { write, run } = await commandLine();
   write('.bellwether/http.token/in-the-way');
-  expect(await run(['pin', 'ls'], { BELLWETHER_TOKEN: '' })).toMatchObject({ code: 0 });
+  expect(await run(['leader'], { BELLWETHER_TOKEN: '' })).toMatchObject({ code: 0 });
 });
 
 test('a wrong address is named with its source, and https with the remedy', async () => {

@@ -5,7 +5,7 @@ import { publishCommands, unpublishCommands } from '../../../src/publish/rules.t
 import { pin } from '../replication/plan/cluster.ts';
 
 const rootsOf = (cids: string[], stale: string[] = []) => {
-  return { names: [], pins: cids.map((cid) => ({ cid, name: '' })), stale };
+  return { names: [], pins: cids.map((cid) => ({ cid, name: '' })), suspended: [], stale };
 };
 
 test.each([

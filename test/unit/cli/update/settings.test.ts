@@ -5,6 +5,7 @@ import { afterAll, expect, test } from 'vitest';
 import { processIo } from '../../../../src/cli/io.ts';
 import { dataFolderOf } from '../../../../src/cli/update/launcher.ts';
 import { recordSettings, updateSettings } from '../../../../src/cli/update/settings.ts';
+import { offerOf } from '../../../../src/cli/update/source.ts';
 
 const data = mkdtempSync(join(tmpdir(), 'bellwether-update-'));
 afterAll(() => rmSync(data, { recursive: true }));
@@ -23,6 +24,15 @@ test.each([
   writeFileSync(file, `update: { source: ${source} }`);
   expect(() => updateSettings(data, file, {})).toThrow(why);
 });
+
+test.each(['http://', 'git://', 'git+http://'])(
+  'a source at %s needs a commit id',
+  async (scheme) => {
+    const git = `${scheme}git.example/bellwether.git`;
+    await expect(offerOf({ git, ref: 'main' })).rejects.toThrow('give a full commit id');
+    expect(await offerOf({ git, ref: '1'.repeat(40) })).toMatchObject({ id: '1'.repeat(40) });
+  },
+);
 
 test("the agent's file is read anew, below its variables and the command's", async () => {
   const env = { BELLWETHER_UPDATE_SOURCE_REF: 'next', BELLWETHER_UPDATE_SETTLE_MS: '1m' };

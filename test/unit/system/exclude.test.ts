@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { isExcluded } from '../../../src/cli/exclude.ts';
 import { gitFilterOf } from '../../../src/cli/sync/git-files.ts';
-import { scratchHome } from './command-line.ts';
+import { isExcluded } from '../../../src/system/exclude.ts';
+import { scratchHome } from '../cli/command-line.ts';
 
 const git = (at: string, ...words: string[]): string =>
   execFileSync('git', ['-C', at, ...words], { encoding: 'utf8' });

@@ -2,14 +2,14 @@
  * Recognises files that look like keys or secrets, by their names and by how they begin. It guards
  * against a mistake, and is no scanner: a secret in an unknown form passes.
  */
-import { isExcluded } from './exclude.ts';
+import { isExcluded } from '../system/exclude.ts';
 
 /** How much of a file's beginning is examined. */
 export const scannedBytes = 16 * 1024;
 
 const secretFolder = /^\.(git|hg|svn|ssh|gnupg|aws|kube|docker|ipfs|ipfs-cluster|bellwether)$/i;
 
-export const isSecretFolder = (name: string): boolean => secretFolder.test(name);
+const isSecretFolder = (name: string): boolean => secretFolder.test(name);
 
 const secretNames: readonly (readonly [why: string, name: RegExp])[] = [
   ['environment variables', /^\.envrc$|\.env$|^\.env\.(?!(.*\.)?(example|sample|template|dist)$)/i],
@@ -113,4 +113,16 @@ export function suspectsAmong(entries: Iterable<Examined>, allowed: readonly str
     if (suspect !== null) found.set(suspect.path, suspect);
   }
   return [...found.values()].filter(({ path }) => !isAllowed(allowed, path));
+}
+
+const suspectsShownMax = 20;
+
+/** The beginning of a refusal. Its remedy follows on the last line. */
+export function suspectsText(suspects: readonly Suspect[]): string {
+  const lines = suspects
+    .slice(0, suspectsShownMax)
+    .map(({ path, why }) => `  ${path.replace(/\p{Cc}/gu, '?')}: ${why}\n`);
+  const more = suspects.length - lines.length;
+  const rest = more > 0 ? `  and ${more} more\n` : '';
+  return `nothing was made public, because this looks secret:\n${lines.join('')}${rest}`;
 }

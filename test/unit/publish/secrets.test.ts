@@ -2,10 +2,10 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { relative } from 'node:path';
 import { expect, test } from 'vitest';
-import { spellingsOf } from '../../../src/cli/exclude.ts';
-import { secretIn, suspectsAmong } from '../../../src/cli/secrets.ts';
 import { generateNameKey } from '../../../src/content/ipns/records.ts';
-import { commandLine } from './command-line.ts';
+import { secretIn, suspectsAmong } from '../../../src/publish/secrets.ts';
+import { spellingsOf } from '../../../src/system/exclude.ts';
+import { commandLine } from '../cli/command-line.ts';
 
 const suspects = (path: string, ...allowed: string[]): string[] =>
   suspectsAmong([{ path, type: 'file' }], allowed).map((one) => one.path);
