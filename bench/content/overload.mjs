@@ -1,6 +1,7 @@
 // Gives three agents inputs that are small to send and expensive to process, and reports the peak
 // memory of the largest agent. After each input every agent must still take an add and serve it.
 // `--count` multiplies the size of the inputs, and `--only` selects inputs by name.
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -8,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { createCluster, getJson, until } from '../../test/e2e/cluster.ts';
 import { runCommand } from '../../test/e2e/command.ts';
+import { fetchAsOwner } from '../../test/e2e/owner.ts';
 import {
   carBytes,
   fileBlock,
@@ -45,12 +47,13 @@ async function add(cluster, body, { node = cluster.nodes[0], type, index = true 
 
 /** Reads the response to its end, and returns its status. */
 async function download(url) {
-  const response = await fetch(url);
+  const response = await fetchAsOwner(url);
   for await (const _ of response.body);
   return response.status;
 }
 
-const indexingOf = async (cluster) => (await fetch(`${cluster.nodes[0].url}/v1/indexing`)).json();
+const indexingOf = async (cluster) =>
+  (await fetchAsOwner(`${cluster.nodes[0].url}/v1/indexing`)).json();
 
 async function indexed(cluster, blocks) {
   const { status, cid } = await add(cluster, carBytes(blocks), { type: carType });

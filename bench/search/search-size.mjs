@@ -1,6 +1,7 @@
 // What indexing costs as text grows, without embeddings: a witness's log and catalog, the memory of
 // the master that indexes and answers, and the time of a query. The text is generated, with word
 // frequencies by Zipf's law. --count gives the megabytes; it measures at 100, 300 and the end.
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -8,6 +9,7 @@ import { Readable } from 'node:stream';
 import { pack } from 'tar-stream';
 import { createPrng } from '../../src/base/prng.ts';
 import { createCluster, until } from '../../test/e2e/cluster.ts';
+import { fetchAsOwner } from '../../test/e2e/owner.ts';
 import { median, quantile, row } from '../harness/figures.mjs';
 
 export const indexes = true;
@@ -94,7 +96,7 @@ export async function run({ count = '1000', say }) {
     const witness = cluster.node('witness-1');
     const authorization = `Bearer ${cluster.token('master-1')}`;
     async function call(path, how = {}) {
-      const response = await fetch(master.url + path, how);
+      const response = await fetchAsOwner(master.url + path, how);
       if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
       return response.json();
     }

@@ -8,6 +8,7 @@
  *
  * The profile `drains` has drains in place of damage, because a drain can't know of unnoticed damage.
  */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,6 +21,7 @@ import { stepsMax } from '../../src/catalog/names.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
 import { cidOfFile, filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
 import type { EndRecord } from './acting.ts';
 import { judgeLeaders } from './checker.ts';
@@ -232,7 +234,7 @@ async function checkUndoPoints(): Promise<void> {
 }
 
 async function checkEditedFiles(name: Name): Promise<void> {
-  const response = await fetch(`${cluster.node(name).url}/v1/content/${editedState?.[0]}`);
+  const response = await fetchAsOwner(`${cluster.node(name).url}/v1/content/${editedState?.[0]}`);
   const files = await filesOfTar(Buffer.from(await response.arrayBuffer()));
   const wrong = [...editedFiles].find(
     ([path, data]) => !isDeepStrictEqual(files.get(path) ?? null, data),

@@ -45,6 +45,7 @@ function pod(name: string): RunningPod {
   return found;
 }
 
+const clusterEnv = 'eval "$(bellwether daemon env ipfs_cluster_service)"';
 const exec = (name: string, ...words: string[]) =>
   docker('exec', `${pod(name).id}-agent`, ...words);
 const bellwether = async <T>(name: string, ...words: string[]): Promise<T> =>
@@ -245,7 +246,7 @@ describe('the overlay with daemons', () => {
     await replicate('/usr/bin/tar');
     // Every ipfs-cluster peer reports the pins, so their own swarm works too.
     await soon(async () => {
-      const report = await exec('master-0', 'ipfs-cluster-ctl', 'status');
+      const report = await exec('master-0', 'bash', '-c', `${clusterEnv}; ipfs-cluster-ctl status`);
       return report.match(/: PINNED/g)?.length;
     }).toBe(10);
   });

@@ -18,6 +18,7 @@ async function run(program: string, ...args: string[]): Promise<string> {
   return (await execa(program, args, { cwd: root, env })).stdout;
 }
 const compose = (...args: string[]) => run('docker-compose', ...args);
+const clusterEnv = 'eval "$(bellwether daemon env ipfs_cluster_service)"';
 const exec = (node: string, ...words: string[]) => compose('exec', '-T', node, ...words);
 
 beforeAll(() => run('scripts/testbed', 'up', 'daemons'), 900_000);
@@ -40,7 +41,12 @@ test('the profile daemons replicates a file into three kubos', async () => {
   for (const node of ['kubo-1', 'kubo-2', 'kubo-3'])
     await exec(node, 'sh', '-c', `ipfs cat --offline ${cid} | cmp - /usr/bin/bash`);
   await soon(async () => {
-    const report = await exec('kubo-2', 'ipfs-cluster-ctl', 'status', cid);
+    const report = await exec(
+      'kubo-2',
+      'bash',
+      '-c',
+      `${clusterEnv}; ipfs-cluster-ctl status ${cid}`,
+    );
     return report.match(/kubo-\d(?= +: PINNED)/g)?.sort();
   }).toEqual(['kubo-1', 'kubo-2', 'kubo-3']);
 });

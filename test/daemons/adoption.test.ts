@@ -9,6 +9,7 @@ import { createDaemonContext } from '../../src/daemons/daemon-context.ts';
 import { createKubo } from '../../src/daemons/kubo/kubo.ts';
 import type { DaemonOptions } from '../../src/daemons/options.ts';
 import { createCluster, freePorts, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from './add-file.ts';
 import { daemonBinary } from './binaries.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
@@ -33,7 +34,7 @@ async function kept(starting: Promise<ForeignDaemon>): Promise<ForeignDaemon> {
 }
 
 const lines = async (url: string): Promise<Record<string, string>[]> =>
-  (await (await fetch(url)).text())
+  (await (await fetchAsOwner(url)).text())
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line));
@@ -62,7 +63,7 @@ test('two peers are still one cluster with the same pins after doctor --adopt', 
     await becomes('both peers are in the cluster', peers, [own.peerId, other.peerId]);
     const body = new FormData();
     body.append('file', new Blob([text]));
-    const added = await fetch(`${other.url}/add?local=true`, { method: 'POST', body });
+    const added = await fetchAsOwner(`${other.url}/add?local=true`, { method: 'POST', body });
     pins.push(JSON.parse((await added.text()).split('\n')[0] ?? '').cid);
     for (const { url } of [own, other]) {
       const pinset = async () => (await lines(`${url}/allocations`)).map(({ cid = '' }) => cid);

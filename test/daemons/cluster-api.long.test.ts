@@ -11,6 +11,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { commandsOf } from '../../src/http/compat/kubo/dialect.ts';
 import { type Cluster, createCluster, freePorts, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import { daemonBinary } from './binaries.ts';
 import {
@@ -67,7 +68,8 @@ async function startTheirs(): Promise<Server> {
   const kubo = await kept(startKubo(at('their-kubo')));
   const { url, proxy } = await kept(startService({ folder: at('service'), kubo: kubo.url }));
   const hasMetrics = async () =>
-    (await (await fetch(`${url}/monitor/metrics/freespace`)).text()).includes('peer') || null;
+    (await (await fetchAsOwner(`${url}/monitor/metrics/freespace`)).text()).includes('peer') ||
+    null;
   await until('the peer reports its space', hasMetrics, { deadlineMs: 40_000 });
   return { name: 'theirs', rest: portOf(url), rpc: proxy, kubo: portOf(kubo.url), token: 'none' };
 }
@@ -178,7 +180,7 @@ test.each<[string, Script, number]>([
 });
 
 async function answerOf(port: number, path: string, init: RequestInit = {}) {
-  const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', ...init });
+  const answer = await fetchAsOwner(`http://127.0.0.1:${port}${path}`, { method: 'POST', ...init });
   const origin = answer.headers.get('access-control-allow-origin');
   return { status: answer.status, origin, text: await answer.text() };
 }

@@ -17,6 +17,7 @@ import {
   CompatRealtimeMetrics,
 } from '../../src/wire/answers/compat.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { reportTiming } from '../timing.ts';
 import { daemonBinary } from './binaries.ts';
 
@@ -64,7 +65,7 @@ async function call<T extends z.ZodType>(
   path: string,
   body?: unknown,
 ): Promise<z.infer<T>> {
-  const response = await fetch(`${cluster.node(name).url}${path}`, {
+  const response = await fetchAsOwner(`${cluster.node(name).url}${path}`, {
     method,
     headers: {
       authorization: `Bearer ${cluster.token(name)}`,

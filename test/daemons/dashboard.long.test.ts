@@ -7,6 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { daemonBinary } from './binaries.ts';
 import { checkLooks, checkWords, openBrowser } from './browser.ts';
 
@@ -74,7 +75,9 @@ afterAll(async () => {
 
 test('the files are small, and come with a strict policy', async () => {
   const answers = await Promise.all(
-    ['', 'ui/app.js', 'ui/app.css'].map((file) => fetch(`${cluster.node(here).url}/${file}`)),
+    ['', 'ui/app.js', 'ui/app.css'].map((file) =>
+      fetchAsOwner(`${cluster.node(here).url}/${file}`),
+    ),
   );
   expect(answers[0]?.headers.get('content-security-policy')).toMatch(
     /^default-src 'none'; script-src 'self';/,

@@ -2,6 +2,7 @@
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect } from 'vitest';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { type SharedFleet, service } from './shared-fleet.ts';
 
 export const rawCidOf = async (text: string): Promise<string> =>
@@ -23,7 +24,7 @@ export async function putNode(fleet: SharedFleet, node: string, value: unknown):
   const body = new FormData();
   body.set('file', new Blob([JSON.stringify(value)]));
   const url = `${(await fleet.cluster.daemon(node, 'ipfs'))?.url}/api/v0/dag/put`;
-  const answer = await (await fetch(url, { method: 'POST', body })).text();
+  const answer = await (await fetchAsOwner(url, { method: 'POST', body })).text();
   return JSON.parse(answer).Cid['/'];
 }
 

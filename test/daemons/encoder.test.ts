@@ -12,6 +12,7 @@ import { carHeader, sectionHead } from '../../src/content/formats/car-file.ts';
 import { fileShapes, importProfiles } from '../../src/content/formats/import-profile.ts';
 import { importSmallFile, importUnixfs } from '../../src/content/formats/unixfs-import.ts';
 import { bytesOf, entriesOf } from '../conformance/content.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { sampleOf } from '../tables.ts';
 import { createBlocks, partOf, storeLargeFile } from '../unit/content/formats/large-files.ts';
 import { createHasher, largeSizesOf, recordedCidsOf } from './encoder-oracle.ts';
@@ -31,7 +32,10 @@ afterAll(async () => {
 });
 
 async function rpc(call: string, body: FormData | null = null): Promise<Buffer> {
-  const answer = await fetch(`${kubo?.url}/api/v0/${call}&offline=true`, { method: 'POST', body });
+  const answer = await fetchAsOwner(`${kubo?.url}/api/v0/${call}&offline=true`, {
+    method: 'POST',
+    body,
+  });
   const bytes = Buffer.from(await answer.arrayBuffer());
   if (!answer.ok) throw new Error(`${call}: ${bytes}`);
   return bytes;

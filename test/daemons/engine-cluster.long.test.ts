@@ -4,6 +4,7 @@ import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
 import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
 import { runExecutable } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { addFile } from './add-file.ts';
@@ -77,7 +78,7 @@ describe('agents', () => {
     await cluster.runs('leecher-1', 'ipfs_cluster_follow');
     const cid = await addFile(cluster, 'master-1', 'hello', { min: 1, max: 1 });
     const api = (await cluster.daemon('master-1', 'ipfs_cluster_service'))?.url ?? '';
-    await fetch(`${api}/pins/${cid}?replication=-1`, { method: 'POST' });
+    await fetchAsOwner(`${api}/pins/${cid}?replication=-1`, { method: 'POST' });
     await poll(async () => (await userOf(cluster).report('master-1', cid))?.followerCopies).toEqual(
       [{ node: 'leecher-1', state: 'pinned', bytes: 5000 }],
     );

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { PinReport } from '../../src/replication/pin-reports.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { type Cluster, getJson, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { ipfsIn } from './foreign-daemons.ts';
 
 /** `ipfs init` pins it. */
@@ -14,7 +15,7 @@ export function userOf(cluster: Cluster) {
   const ipfs = (name: string, ...args: string[]) => ipfsIn(repoOf(name), ...args);
 
   async function call(name: string, method: string, path: string, body?: object) {
-    const response = await fetch(`${cluster.node(name).url}${path}`, {
+    const response = await fetchAsOwner(`${cluster.node(name).url}${path}`, {
       method,
       headers: {
         authorization: `Bearer ${cluster.token(name)}`,

@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { bytesOf, entriesOf, pinHere, pinStatus } from '../conformance/content.ts';
 import { checkHoles } from '../conformance/holes.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { sampleOf } from '../tables.ts';
 import { add, type KuboStore, openKuboStore, poll, stateOf, statusOf } from './kubo-store.ts';
 
@@ -115,7 +116,7 @@ describe.each(sampleOf(stores, (_, at) => at !== 1))(
       onTestFinished(() => ended.abort());
       const how = { method: 'POST', signal: ended.signal };
       // Its first line of progress comes after half a second, and a repair heeds it after two.
-      const pinning = await fetch(
+      const pinning = await fetchAsOwner(
         `${store.kubo.url}/api/v0/pin/add?arg=${theirs}&progress=true`,
         how,
       );

@@ -6,6 +6,7 @@ import type { ContentEngine } from '../../src/content/api.ts';
 import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import type { KuboLink } from '../../src/content/stores/kubo/kubo-link.ts';
 import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { serve } from '../http-server.ts';
 import { createFaultProxy } from './fault-proxy.ts';
@@ -79,7 +80,7 @@ test('while kubo is down its copies are unavailable and stay; reads use other me
 test('replies of kubo that are cut off are errors, and no copy counts as lost', async () => {
   const cid = await add(engine, 9);
   const proxy = await serve(async ({ url = '' }, response) => {
-    const answer = await fetch(`${kubo.url}${url}`, { method: 'POST' });
+    const answer = await fetchAsOwner(`${kubo.url}${url}`, { method: 'POST' });
     const body = Buffer.from(await answer.arrayBuffer());
     response.statusCode = answer.status;
     if (!/pin\/ls|block\/get/.test(url)) response.end(body);

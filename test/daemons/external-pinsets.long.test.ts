@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { type ForeignService, startService } from './foreign-daemons.ts';
 import { openLab } from './kubo-engines.ts';
 import { poll } from './shared-fleet.ts';
@@ -49,7 +50,9 @@ test('a pin that only one external service has is reported, and a backup is inco
   const run = (...words: string[]) => runCommand(cluster.program, [...words, '--data', data]);
 
   const other = services[1 - names.indexOf(leader)];
-  expect((await fetch(`${other?.url}/pins/${emptyFolder}`, { method: 'POST' })).status).toBe(200);
+  expect((await fetchAsOwner(`${other?.url}/pins/${emptyFolder}`, { method: 'POST' })).status).toBe(
+    200,
+  );
   await poll(async () => (await cluster.status(leader))?.incidents).toContainEqual(
     expect.objectContaining({ code: 'daemon-pinset-behind' }),
   );

@@ -20,6 +20,7 @@ import { createDaemonClient, type DaemonClient } from '../../src/daemons/daemon-
 import { probeKubo, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
 import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { reportTiming } from '../timing.ts';
 import {
   lotusMethods,
@@ -155,7 +156,7 @@ afterAll(async () => {
 /** Every kind of answer that is not there in whole, at each byte of what the real API answers. */
 describe('an answer that is cut off, at every byte, is an error', () => {
   async function lengthOf(url: string, method: string): Promise<number> {
-    const response = await fetch(url, { method });
+    const response = await fetchAsOwner(url, { method });
     return (await response.arrayBuffer()).byteLength;
   }
 
@@ -215,7 +216,7 @@ describe('an answer that is cut off, at every byte, is an error', () => {
 test('a list that ends too early but properly is an error unless its last line is whole', async () => {
   const proxy = proxies.ipfs_cluster_service;
   const client = createDaemonClient({ url: proxy.url, authorization: null, tls: null });
-  const whole = await (await fetch(`${serviceUrl}/allocations`)).text();
+  const whole = await (await fetchAsOwner(`${serviceUrl}/allocations`)).text();
   const ends = new Set([...whole.matchAll(/\n/g)].map(({ index }) => index + 1));
   for (let bytes = 1; bytes < whole.length; bytes += 3) {
     if (ends.has(bytes)) continue;
@@ -259,7 +260,7 @@ test('reads end while the answer of every daemon is held back', async () => {
       async () => {
         const before = waiting();
         const fromMs = performance.now();
-        const response = await fetch(`${cluster.node(name).url}${path}`);
+        const response = await fetchAsOwner(`${cluster.node(name).url}${path}`);
         await response.arrayBuffer();
         expect([path, response.status]).toEqual([path, 200]);
         tookMs.push(performance.now() - fromMs);

@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { FederationPage } from '../../src/fleet/daemon-services.ts';
 import { getJson, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from './add-file.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
@@ -42,7 +43,7 @@ interface Allocation {
 /** The pinset as that node's own service has it. */
 async function pinsetOf(name: string): Promise<Allocation[]> {
   const view = await cluster.daemon(name, type);
-  const text = await (await fetch(`${view?.url}/allocations`)).text();
+  const text = await (await fetchAsOwner(`${view?.url}/allocations`)).text();
   return text
     .split('\n')
     .filter(Boolean)
@@ -126,7 +127,7 @@ test('a removal reaches every pinset, and a foreign pin in it stays', async () =
   // Pinned by somebody else in the same cluster: no mark of ours, so it is not ours to unpin.
   const foreign = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   const view = await cluster.daemon(leader, type);
-  expect((await fetch(`${view?.url}/pins/${foreign}`, { method: 'POST' })).ok).toBe(true);
+  expect((await fetchAsOwner(`${view?.url}/pins/${foreign}`, { method: 'POST' })).ok).toBe(true);
   expect((await ask(leader, 'DELETE', `/v1/pins/${gone}`)).ok).toBe(true);
   await everywhere([kept, foreign]);
 });

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { getJson, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from './add-file.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
@@ -65,7 +66,7 @@ test("the follower's settings are made anew over HTTP, and no answer shows its t
   const name = 'worker-1';
   const token = cluster.token(name);
   const call = async (method: string, path: string, body?: object) => {
-    const response = await fetch(`${cluster.node(name).url}/api/dashboard${path}`, {
+    const response = await fetchAsOwner(`${cluster.node(name).url}/api/dashboard${path}`, {
       method,
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
@@ -112,7 +113,7 @@ test("a user's kubo pins survive the mirror and garbage collection", async () =>
   const leader = await cluster.leader();
   const kubo = async (name: string, path: string, body: FormData | null = null) => {
     const { url } = (await cluster.daemon(name, 'ipfs')) ?? {};
-    return (await fetch(`${url}/api/v0/${path}`, { method: 'POST', body })).text();
+    return (await fetchAsOwner(`${url}/api/v0/${path}`, { method: 'POST', body })).text();
   };
   const saw = (name: string, type: string, cid: string) =>
     until(

@@ -49,9 +49,10 @@ async function reported(text: string | RegExp): Promise<void> {
 }
 
 async function visit(place: string, node = here): Promise<void> {
-  await page.goto(`${cluster.node(node).url}/#/${place}`);
+  const { url } = cluster.node(node);
+  await page.goto(`${url}/livez`);
   await page.evaluate(`sessionStorage['bellwether-token'] = '${cluster.token(node)}'`);
-  await page.reload();
+  await page.goto(`${url}/#/${place}`);
 }
 
 async function choose(title: string, chosen: string | Record<string, string>): Promise<void> {
@@ -420,8 +421,14 @@ test('a page of another origin loads no script or image of a private name', asyn
   await put('config.js', 'window.secret = "read"');
   const image = '<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>';
   const { cid } = await put('photo.svg', image);
+  const base = cluster.node(here).url;
+  const headers = {
+    authorization: `Basic ${btoa(`:${cluster.token(here)}`)}`,
+    accept: 'text/html',
+  };
+  const granted = await fetch(`${base}/ipfs/${cid}/`, { headers });
   const site = await serve(({ url = '' }, response) => {
-    const folder = `${cluster.node(here).url}/v1/content${url}`;
+    const folder = url === '/granted' ? granted.url.slice(0, -1) : `${base}/v1/content${url}`;
     response.setHeader('content-type', 'text/html');
     response.end(`<script src="${folder}/config.js"></script><img src="${folder}/photo.svg">`);
   });
@@ -437,7 +444,8 @@ test('a page of another origin loads no script or image of a private name', asyn
   // To a browser, another port is the same site and another host name is not.
   for (const origin of [site.url, site.url.replace('127.0.0.1', 'localhost')]) {
     expect(await loadedBy(`${origin}/@private`), origin).toEqual([null, 0]);
-    // The same files load by their CID, so neither their types nor the browser is the obstacle.
-    expect(await loadedBy(`${origin}/${cid}`), origin).toEqual(['read', 7]);
+    expect(await loadedBy(`${origin}/${cid}`), origin).toEqual([null, 0]);
+    // The same files load with a grant, so neither their types nor the browser is the obstacle.
+    expect(await loadedBy(`${origin}/granted`), origin).toEqual(['read', 7]);
   }
 });

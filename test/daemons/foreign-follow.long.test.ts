@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 import { type ForeignDaemon, serveJson, startKubo, startService } from './foreign-daemons.ts';
 
@@ -26,12 +27,12 @@ let cid = '';
 async function pinTheirs(text: string): Promise<string> {
   const form = new FormData();
   form.append('file', new Blob([text]));
-  const added = await fetch(`${kubo.url}/api/v0/add?cid-version=1&pin=false`, {
+  const added = await fetchAsOwner(`${kubo.url}/api/v0/add?cid-version=1&pin=false`, {
     method: 'POST',
     body: form,
   });
   const { Hash } = (await added.json()) as { Hash: string };
-  expect((await fetch(`${service.url}/pins/${Hash}`, { method: 'POST' })).ok).toBe(true);
+  expect((await fetchAsOwner(`${service.url}/pins/${Hash}`, { method: 'POST' })).ok).toBe(true);
   return Hash;
 }
 
@@ -112,7 +113,7 @@ test.each(['master-1', 'worker-1'])(
     });
     expect(view.finding?.problems).toEqual([]);
     const own = await cluster.daemon(name, 'ipfs');
-    const held = await fetch(`${own?.url}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' });
+    const held = await fetchAsOwner(`${own?.url}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' });
     expect(held.status).toBe(200);
     const page = await getJson<{ data: Record<string, unknown> }>(
       `${cluster.node(name).url}/api/dashboard/metrics/realtime`,

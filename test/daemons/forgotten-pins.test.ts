@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
 
 const names = ['master-1', 'master-2', 'master-3'];
@@ -102,7 +103,7 @@ test('a backup has a pin that ipfs-cluster has just acknowledged, or is incomple
   const body = new FormData();
   body.set('file', new Blob(['just added']), 'just-added');
   const url = (await fleet.cluster.daemon(leader, service))?.url;
-  const added = await fetch(`${url}/add?local=true`, { method: 'POST', body });
+  const added = await fetchAsOwner(`${url}/add?local=true`, { method: 'POST', body });
   expect(await added.text()).toContain('just-added');
   const made = JSON.parse(await fleet.cli(next, 'backup', ...toTarget));
   expect(made).toMatchObject({ complete: true, pins: files.size + 1, pinsMissing: [] });

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createServiceProcess } from '../../src/daemons/cluster/service-process.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { serve } from '../http-server.ts';
 import { addFile } from './add-file.ts';
 import { startService } from './foreign-daemons.ts';
@@ -40,13 +41,13 @@ test('a seen unpin is followed, and a vanished pinset waits for the operator', a
       .sort();
   async function add(text: string): Promise<string> {
     const cid = await addFile(cluster, node, text, { min: 1, max: 1 });
-    await poll(async () => (await fetch(`${url}/v1/adoption/pins`)).text()).toContain(cid);
+    await poll(async () => (await fetchAsOwner(`${url}/v1/adoption/pins`)).text()).toContain(cid);
     return cid;
   }
 
   const kept = await add('kept');
   const unwanted = await add('unwanted');
-  await fetch(`${peer.url}/pins/${await add('unpinned')}`, { method: 'DELETE' });
+  await fetchAsOwner(`${peer.url}/pins/${await add('unpinned')}`, { method: 'DELETE' });
   await poll(pins).toEqual(['kept', 'unwanted']);
 
   await peer.end();
@@ -61,7 +62,7 @@ test('a seen unpin is followed, and a vanished pinset waits for the operator', a
   expect(await kubo.ipfs('cat', '--offline', kept)).toBe('kept'.repeat(1000));
 
   await run('pin', 'add', kept);
-  await poll(async () => (await fetch(`${peer.url}/allocations/${kept}`)).status).toBe(200);
+  await poll(async () => (await fetchAsOwner(`${peer.url}/allocations/${kept}`)).status).toBe(200);
   expect(await adopt('--confirm-many', '--yes')).toMatchObject({ exit: 0 });
   expect(await pins()).toEqual(['kept', 'later']);
   await poll(async () => (await run('audit', '-n', '1')).out).toContain(`unwanted, ${unwanted}`);

@@ -12,6 +12,7 @@ import { runProgram } from '../../src/cli/program.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
 import type { ShownPin } from '../../src/pins/listing.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { daemonBinary } from './binaries.ts';
 import { type ForeignDaemon, startKubo } from './foreign-daemons.ts';
 
@@ -59,14 +60,16 @@ const gateway = (path: string): Promise<Response> =>
   until(
     `the leecher serves ${path}`,
     async () => {
-      const response = await fetch(`${cluster.node('leecher-1').url}/ipfs/${path}`);
+      const response = await fetchAsOwner(`${cluster.node('leecher-1').url}/ipfs/${path}`);
       return response.ok ? response : null;
     },
     { deadlineMs: 15_000 },
   );
 
 async function carFrom(cid: string): Promise<string> {
-  const response = await fetch(`${kubo.url}/api/v0/dag/export?arg=${cid}`, { method: 'POST' });
+  const response = await fetchAsOwner(`${kubo.url}/api/v0/dag/export?arg=${cid}`, {
+    method: 'POST',
+  });
   writeFileSync(at(`${cid}.car`), await response.bytes());
   return at(`${cid}.car`);
 }

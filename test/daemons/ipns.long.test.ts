@@ -7,6 +7,7 @@ import type { Name } from '../../src/client/index.ts';
 import { createCa } from '../certificates.ts';
 import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { scratchHome } from '../unit/cli/command-line.ts';
 import { startKubo } from './foreign-daemons.ts';
 
@@ -64,7 +65,7 @@ test('a kubo without peers resolves a name and reads it, after a rotation, a fai
   const resolved = () => kubo.ipfs('name', 'resolve', '--nocache', id);
   const sequence = async (): Promise<number> => {
     const file = join(cluster.dir, 'record');
-    const answer = await fetch(`${kubo.url}/api/v0/name/get?arg=${id}`, { method: 'POST' });
+    const answer = await fetchAsOwner(`${kubo.url}/api/v0/name/get?arg=${id}`, { method: 'POST' });
     writeFileSync(file, Buffer.from(await answer.arrayBuffer()));
     return JSON.parse(await kubo.ipfs('name', 'inspect', '--enc=json', file)).Entry.Sequence;
   };

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { daemonBinary } from './binaries.ts';
 import { incidentsOn, pinDead, stateThere } from './dead-pins.ts';
 import { createSharedFleet, poll, type SharedFleet } from './shared-fleet.ts';
@@ -64,7 +65,9 @@ test('kubo starts without its cool-down once a hand-started one has ended', asyn
   const env = { ...process.env, IPFS_PATH: folder ?? '', IPFS_TELEMETRY: 'off' };
   const theirs = spawn(daemonBinary('ipfs'), ['daemon', '--offline'], { env, stdio: 'ignore' });
   onTestFinished(() => void theirs.kill('SIGKILL'));
-  await poll(async () => (await fetch(`${url}/api/v0/id`, { method: 'POST' })).ok).toBe(true);
+  await poll(async () => (await fetchAsOwner(`${url}/api/v0/id`, { method: 'POST' })).ok).toBe(
+    true,
+  );
   await fleet.run(node, 'daemon', 'start', 'ipfs');
   await poll(kubo).toMatchObject({
     lastFailure: { cause: 'repo-locked' },

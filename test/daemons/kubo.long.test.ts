@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { until } from '../e2e/cluster.ts';
 import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { reportTiming } from '../timing.ts';
 import { daemonBinary } from './binaries.ts';
 
@@ -155,7 +156,7 @@ test('a frozen kubo is unresponsive, then healed; reads are answered meanwhile',
 test('kill -9 of the agent leaves kubo running, and the next agent takes it over', async () => {
   const before = await cluster.viewUntil('kubo runs', name, ({ state }) => state === 'running');
   await cluster.signal(name, 'SIGKILL');
-  const answer = await fetch(`${before.url}/api/v0/version`, { method: 'POST' });
+  const answer = await fetchAsOwner(`${before.url}/api/v0/version`, { method: 'POST' });
   expect(answer.status).toBe(200);
   cluster.start(name);
   const after = await cluster.viewUntil('kubo runs', name, ({ state }) => state === 'running');

@@ -1,6 +1,7 @@
 /** Two masters with services, a leecher with a follower, and a worker that has no daemons. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jsonOf, runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 import { userOf } from './engine-cluster.ts';
 
@@ -24,7 +25,7 @@ const add = async (text: string, flags: string, via = 'master-1'): Promise<strin
   (await cli(`add - --name ${text} --no-index --wait ${flags}`, via, text)).split(/\s/)[0] ?? '';
 
 async function call(node: string, type: string, path: string, method = 'POST'): Promise<Response> {
-  return fetch(`${(await cluster.daemon(node, type))?.url}/${path}`, { method });
+  return fetchAsOwner(`${(await cluster.daemon(node, type))?.url}/${path}`, { method });
 }
 
 /** The nodes whose kubo answers this request without an error. */
@@ -72,16 +73,16 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   await pinning(narrowed).toEqual(['master-1']);
   await poll(() => isListed(withdrawn)).toBe(false);
   await poll(async () =>
-    (await fetch(`${cluster.node('leecher-1').url}/v1/events?limit=1000`)).text(),
+    (await fetchAsOwner(`${cluster.node('leecher-1').url}/v1/events?limit=1000`)).text(),
   ).toContain('kubo-pin-restored');
   await pinning(withdrawn).toEqual(['leecher-1']);
 
   // A removal there is still followed, and the withdrawal was not taken for one.
   expect(await kubosWith(`block/stat?offline=true&arg=${ruled}`)).toEqual(['master-1']);
   await call('master-1', 'ipfs_cluster_service', `pins/${ruled}`, 'DELETE');
-  await poll(async () => (await fetch(`${cluster.node(bare).url}/v1/pins/${ruled}`)).status).toBe(
-    404,
-  );
+  await poll(
+    async () => (await fetchAsOwner(`${cluster.node(bare).url}/v1/pins/${ruled}`)).status,
+  ).toBe(404);
   expect(await isListed(alone)).toBe(false);
   expect(await cli('cat alone narrowed withdrawn', bare)).toBe('alonenarrowedwithdrawn');
 });
@@ -110,7 +111,7 @@ test('status names the worker, and the fleet is listed as one', async () => {
   expect(warnings).toContainEqual({
     code: 'daemons-missing',
     detail: expect.stringContaining(bare),
-    remedy: expect.stringContaining('ipfs: {mode: managed, network: local}'),
+    remedy: expect.stringContaining('ipfs: {mode: managed, privateNetwork: true, network: local}'),
   });
   expect(await cli('daemon status ipfs')).toMatch(/\nnetwork +(local|private)\n/);
   expect(await cli('daemon status ipfs_cluster_follow', 'leecher-1')).toMatch(/\ngets +the \d pin/);

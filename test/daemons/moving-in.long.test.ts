@@ -18,6 +18,7 @@ import type { ShownPin } from '../../src/pins/listing.ts';
 import { type Leftovers, takeOver } from '../../src/wire/adoption-rows.ts';
 import type { Rebalance } from '../../src/wire/node-message.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import {
   type ForeignService,
@@ -40,7 +41,7 @@ interface TheirPin {
 type KuboResult = Leftovers & { readonly node: string };
 
 async function linesAt<T>(url: string, init?: RequestInit): Promise<T[]> {
-  const answer = await fetch(url, init);
+  const answer = await fetchAsOwner(url, init);
   const text = await answer.text();
   if (!answer.ok) throw new Error(`${url}: ${text}`);
   return text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)));
@@ -287,7 +288,7 @@ test("a cluster with a stopped peer and a stranger's follower moves in", async (
   };
   const requested = await addToKubo(0, '--pin=false');
   const body = JSON.stringify({ cid: requested, name: 'asked', meta: { app: 'a' } });
-  await fetch(`http://127.0.0.1:${first.pinning}/pins`, { method: 'POST', body });
+  await fetchAsOwner(`http://127.0.0.1:${first.pinning}/pins`, { method: 'POST', body });
   for (const cid of [onStopped, ...everywhere, requested])
     await poll(async () => (await site.kuboPins())[2]).toContain(cid);
   await poll(async () => (await site.kuboPins())[1]).toContain(removed);
@@ -461,7 +462,7 @@ test('adopting 100,000 pins keeps each agent under 500 MB, and causes no electio
     ['master-1', 'master-2', 'worker-1'],
     'kubo',
   );
-  const peerList = await (await fetch(`${url}/peers`)).text();
+  const peerList = await (await fetchAsOwner(`${url}/peers`)).text();
   await Promise.all(peers.map((peer) => peer.end()));
   // Real peers would take an hour to make these pins. Their blocks are inside their CIDs.
   const lines = Array.from({ length: 100_000 }, (_, n) => {

@@ -6,6 +6,7 @@ import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
 import { openUserPinFile } from '../../src/daemons/kubo/user-pin-file.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { userOf } from './engine-cluster.ts';
 import { startKubo, startService } from './foreign-daemons.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
@@ -62,12 +63,12 @@ test("an unpin and a collection that the agent can't answer leave its copies who
   const url = (await fleet.cluster.daemon(node, service))?.url;
   await fleet.cluster.signal(node, 'SIGSTOP');
   try {
-    for (const cid of cids) await fetch(`${url}/pins/${cid}`, { method: 'DELETE' });
+    for (const cid of cids) await fetchAsOwner(`${url}/pins/${cid}`, { method: 'DELETE' });
     await poll(async () => (await user.kuboPins(node)).filter((pin) => files.has(pin))).toEqual([]);
-    expect((await fetch(`${url}/ipfs/gc`, { method: 'POST' })).status).toBe(200);
+    expect((await fetchAsOwner(`${url}/ipfs/gc`, { method: 'POST' })).status).toBe(200);
     for (const [cid, text] of files)
       expect(await user.ipfs(node, 'cat', '--offline', cid)).toBe(text);
-    for (const cid of cids) await fetch(`${url}/pins/${cid}`, { method: 'POST' });
+    for (const cid of cids) await fetchAsOwner(`${url}/pins/${cid}`, { method: 'POST' });
   } finally {
     await fleet.cluster.signal(node, 'SIGCONT');
   }
@@ -81,7 +82,7 @@ test('adopting another cluster changes no pin', async () => {
   onTestFinished(other.end);
   const theirs = await kubo.ipfs('add', '-Q', userOf(fleet.cluster).file(1, 1000));
   await poll(
-    async () => (await fetch(`${other.url}/pins/${theirs}`, { method: 'POST' })).status,
+    async () => (await fetchAsOwner(`${other.url}/pins/${theirs}`, { method: 'POST' })).status,
   ).toBe(200);
   const ended = await fleet.run(node, 'adopt', 'ipfs-cluster', other.url, '--confirm-many');
   expect(ended).toMatchObject({ exit: 4, err: expect.stringContaining('pin import') });
@@ -125,12 +126,12 @@ test("a user's kubo pin survives an unpin that the agent does not see, and a col
     [service, 'ipfs'].map(async (type) => (await fleet.cluster.daemon(node, type))?.url),
   );
   const isPinned = async (): Promise<boolean> =>
-    (await fetch(`${kubo}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' })).ok;
+    (await fetchAsOwner(`${kubo}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' })).ok;
   const pid = Number((await fleet.cluster.daemon(node, service))?.pid);
   await fleet.cluster.signal(node, 'SIGSTOP');
   try {
     for (const method of ['POST', 'DELETE'])
-      expect((await fetch(`${url}/pins/${cid}`, { method })).status).toBe(200);
+      expect((await fetchAsOwner(`${url}/pins/${cid}`, { method })).status).toBe(200);
     await poll(isPinned).toBe(false);
     // The agent restores nothing until the service answers, so the collection comes first.
     process.kill(pid, 'SIGSTOP');
@@ -189,11 +190,11 @@ test('an unpin that found no kubo is finished, and its error ends', async () => 
   const [peer, kubo] = await Promise.all(
     [service, 'ipfs'].map((type) => fleet.cluster.daemon(node, type)),
   );
-  const stateText = async () => (await fetch(`${peer?.url}/pins/${cid}?local=true`)).text();
+  const stateText = async () => (await fetchAsOwner(`${peer?.url}/pins/${cid}?local=true`)).text();
   await fleet.cluster.signal(node, 'SIGSTOP');
   try {
     process.kill(Number(kubo?.pid), 'SIGKILL');
-    expect((await fetch(`${peer?.url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
+    expect((await fetchAsOwner(`${peer?.url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
     await poll(stateText).toContain('unpin_error');
   } finally {
     await fleet.cluster.signal(node, 'SIGCONT');
@@ -210,7 +211,7 @@ test('an unpin is followed that happens while the agent is down', async () => {
   await fleet.witnessed(node, cid);
   const url = (await fleet.cluster.daemon(node, service))?.url;
   await fleet.cluster.signal(node, 'SIGKILL');
-  expect((await fetch(`${url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
+  expect((await fetchAsOwner(`${url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
   await fleet.start();
   await poll(() => fleet.pins(node)).not.toContain(cid);
   await expectAllFiles();

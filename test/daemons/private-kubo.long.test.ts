@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { until } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 import { type ForeignDaemon, startKubo } from './foreign-daemons.ts';
 
@@ -46,7 +47,7 @@ const runs = (name: string): Promise<DaemonView> =>
   );
 
 const rpc = (url: string | null, path: string, body?: FormData) =>
-  fetch(`${url}/api/v0/${path}`, {
+  fetchAsOwner(`${url}/api/v0/${path}`, {
     method: 'POST',
     signal: AbortSignal.timeout(30_000),
     ...(body === undefined ? {} : { body }),

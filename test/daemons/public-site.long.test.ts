@@ -9,6 +9,7 @@ import { build } from 'vite';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster, freePorts } from '../e2e/cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { openBrowser } from './browser.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
@@ -105,7 +106,7 @@ test('a site works through two nodes, across a sync, a rollback and the loss of 
   /** A node applies a move a moment after the one that took it. */
   const everywhere = async (): Promise<void> => {
     const rootsAt = async (port: number) =>
-      (await fetch(`http://127.0.0.1:${port}/ipns/site/`)).headers.get('x-ipfs-roots');
+      (await fetchAsOwner(`http://127.0.0.1:${port}/ipns/site/`)).headers.get('x-ipfs-roots');
     const distinct = async () => new Set(await Promise.all(ports.map(rootsAt))).size;
     await expect.poll(distinct, deadline).toBe(1);
   };
@@ -157,7 +158,7 @@ test('a page behind the token loads its files, and cannot read the API', async (
   // Beyond loopback a browser asks for the password. It sends that only with the page itself.
   const authorization = `Basic ${btoa(`:${cluster.token('master-1')}`)}`;
   const visit = { headers: { authorization, accept: 'text/html' }, redirect: 'manual' } as const;
-  const location = (await fetch(`${url}/ipfs/${cid}/`, visit)).headers.get('location');
+  const location = (await fetchAsOwner(`${url}/ipfs/${cid}/`, visit)).headers.get('location');
   expect(await titleAt(page, url + location)).toBe('one 7 data sandboxed rgb(1, 2, 3)');
   for (const path of ['/status', `/ipfs/${cid}/data.json`])
     expect(await page.evaluate(`fetch('${path}').then(() => 'read', () => 'refused')`)).toBe(

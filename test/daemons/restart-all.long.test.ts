@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jsonOf, runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { daemonBinary } from './binaries.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
@@ -81,7 +82,7 @@ test('an edited setting is pending until a round gives it to every kubo', async 
   expect(await round('--force')).toMatchObject({ exit: 0, touched: names });
   for (const name of names) {
     const url = (await cluster.daemon(name, 'ipfs'))?.url;
-    const answer = await fetch(`${url}/api/v0/config?arg=Swarm.ConnMgr.HighWater`, {
+    const answer = await fetchAsOwner(`${url}/api/v0/config?arg=Swarm.ConnMgr.HighWater`, {
       method: 'POST',
     });
     expect(await answer.json()).toMatchObject({ Value: 321 });

@@ -7,6 +7,7 @@ import { createClient } from '../../src/client/index.ts';
 import { openMarkFile } from '../../src/fleet/federation/mark-file.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from './add-file.ts';
 import { createDaemonCluster, type DaemonClusterOptions } from './daemon-cluster.ts';
 
@@ -29,7 +30,9 @@ export async function createSharedFleet(
   });
 
   async function call(node: string, type: string, path: string, method = 'POST') {
-    const response = await fetch(`${(await cluster.daemon(node, type))?.url}/${path}`, { method });
+    const response = await fetchAsOwner(`${(await cluster.daemon(node, type))?.url}/${path}`, {
+      method,
+    });
     return { ok: response.ok, text: await response.text() };
   }
 

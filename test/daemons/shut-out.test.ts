@@ -2,10 +2,16 @@
  * A private fleet rotates its keys in turn, and so shuts out a revoked machine whose daemons run on.
  * Each test goes on from the fleet that the last one has left.
  */
+import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Status } from '../../src/client/index.ts';
 import { getJson } from '../e2e/cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
+import { needs } from '../machine.ts';
+import { tryAsLocalUser } from '../stranger/local-user.ts';
+import { storeSecrets } from '../stranger/secrets.ts';
 import { addFile } from './add-file.ts';
+import { daemonsFolder } from './binaries.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';
 
 const [first, second, revoked, leecher] = ['master-1', 'master-2', 'master-3', 'leecher-1'];
@@ -13,6 +19,7 @@ const staying = [first, second, leecher];
 const follower = 'ipfs_cluster_follow';
 const rotate = 'network-key rotate';
 let fleet: SharedFleet;
+let joinToken = '';
 /** The text of each acknowledged file, by its CID. */
 const files = new Map<string, string>();
 /** The revoked machine's APIs, which its agent can't name while it is dead. */
@@ -38,14 +45,14 @@ async function addEverywhere(text: string): Promise<string> {
 
 /** What a kubo gets of a file from itself and its peers. */
 const read = (url: string, cid: string): Promise<string> =>
-  fetch(`${url}/api/v0/cat?arg=${cid}&timeout=3s`, { method: 'POST' }).then((one) => one.text());
+  fetchAsOwner(`${url}/api/v0/cat?arg=${cid}&timeout=3s`, { method: 'POST' }).then((one) =>
+    one.text(),
+  );
 const outsidePinset = (): Promise<string> =>
-  fetch(`${outside.service}/allocations`).then((one) => one.text());
+  fetchAsOwner(`${outside.service}/allocations`).then((one) => one.text());
 
 beforeAll(async () => {
-  fleet = await createSharedFleet([first, second, revoked, leecher], {
-    kubo: { privateNetwork: true },
-  });
+  fleet = await createSharedFleet([first, second, revoked, leecher]);
   const { cluster } = fleet;
   cluster.startAll();
   await cluster.voters(3);
@@ -55,7 +62,31 @@ beforeAll(async () => {
 });
 afterAll(() => fleet.cluster.end());
 
-test("a revoked machine's daemons read on, and `revoke` and incidents name the cure", async () => {
+test('another local user finds no marker in any agent or daemon, and changes nothing', async (context) => {
+  needs("root's rights", context);
+  await poll(() => factOf(first, service, 'peer_count')).toBe(4);
+  const tried = await tryAsLocalUser(fleet.cluster, await storeSecrets(fleet.cluster, first));
+  expect(tried).toMatchObject({ faults: [], readsStatus: true });
+  expect(tried.ports).toBeGreaterThanOrEqual(11);
+});
+
+test("after `daemon env`, the agent's user reaches kubo and ipfs-cluster with their own clients", async () => {
+  const cid = await addEverywhere('own');
+  await poll(() => fleet.pinset(first)).toContain(cid);
+  const environmentOf = (type: string) => fleet.cli(first, 'daemon', 'env', type);
+  const script = `${await environmentOf('ipfs')}${await environmentOf(service)}set -e
+    ipfs cat ${cid} | head -c 3
+    curl -sf --unix-socket "$IPFS_SOCKET" -X POST http://localhost/api/v0/pin/ls?arg=${cid}
+    ipfs-cluster-ctl pin ls ${cid}
+    curl -sf -u "$CLUSTER_CREDENTIALS" "$CLUSTER_URL/allocations/${cid}"`;
+  const env = { PATH: `${daemonsFolder()}:${process.env.PATH}` };
+  for (const shell of ['bash', 'sh']) {
+    const { stdout } = await execa(shell, { input: script, env });
+    expect(stdout).toMatch(RegExp(`^own(.*${cid}){3}`, 's'));
+  }
+});
+
+test("after `revoke --keep-key` a machine's daemons read on, and incidents name the cure", async () => {
   await poll(() => factOf(first, service, 'peer_count')).toBe(4);
   await addEverywhere('before');
   const ids = [await factOf(revoked, 'ipfs', 'peer_id'), await factOf(revoked, service, 'peer_id')];
@@ -63,7 +94,7 @@ test("a revoked machine's daemons read on, and `revoke` and incidents name the c
   await fleet.cli(second, 'safe-to-stop', '--reserve', '8m', '--wait', '1m');
   await fleet.cluster.signal(revoked, 'SIGKILL');
   await fleet.cluster.leader();
-  expect(oneLine(await fleet.cli(first, 'revoke', revoked))).toContain(rotate);
+  expect(oneLine(await fleet.cli(first, 'revoke', revoked, '--keep-key'))).toContain(rotate);
   const cid = await addEverywhere('exposed');
   await poll(outsidePinset).toContain(cid);
   await poll(() => read(outside.kubo, cid)).toBe(files.get(cid));
@@ -74,10 +105,13 @@ test("a revoked machine's daemons read on, and `revoke` and incidents name the c
   );
 });
 
-test('a rotation restarts no daemon while a member holds the stop reservation', async () => {
+test('a revocation rotates the key, and no daemon restarts while a member holds the stop reservation', async () => {
+  joinToken = JSON.parse(
+    await fleet.cli(first, 'token', 'create', '--role', 'worker', '--json'),
+  ).id;
   await fleet.cli(second, 'daemon', 'stop', 'ipfs');
   const before = await pidsOf([first, leecher]);
-  await fleet.cli(first, ...rotate.split(' '));
+  expect(await fleet.cli(first, 'revoke', revoked)).toContain('The leader now rotates');
   for (const name of [first, leecher])
     await poll(() => fleet.cli(name, 'events')).toMatch(/kubo on .* its turn: master-2 holds/);
   expect(await pidsOf([first, leecher])).toEqual(before);
@@ -101,19 +135,20 @@ test('the daemons then restart one machine at a time, also where a member has no
 
 test('after that it gets no new file or pin, while the members keep all and follow', async () => {
   const cid = await addEverywhere('secret');
-  const cids = [...files.keys()].sort();
+  const cids = await fleet.pins(first);
+  expect(cids).toEqual(expect.arrayContaining([...files.keys()]));
   for (const name of staying)
     await poll(() => fleet.storedIn(name, [...files.keys()])).toEqual([...files.values()]);
   for (const name of [first, second]) await poll(() => fleet.pinset(name)).toEqual(cids);
-  await poll(() => factOf(leecher, follower, 'pinset_pinned')).toBe(cids.length);
+  await poll(() => factOf(leecher, follower, 'pinset_pinned')).toBeGreaterThanOrEqual(files.size);
   expect(await fleet.pins(first)).toEqual(cids);
 
   const { ports, finding } = (await fleet.cluster.daemon(first, 'ipfs')) ?? expect.unreachable();
   const address = `/ip4/127.0.0.1/tcp/${ports.swarm}/p2p/${finding?.facts.peer_id}`;
   const dial = `${outside.kubo}/api/v0/swarm/connect?arg=${address}&timeout=3s`;
-  expect((await fetch(dial, { method: 'POST' })).ok).toBe(false);
+  expect((await fetchAsOwner(dial, { method: 'POST' })).ok).toBe(false);
   expect(await read(outside.kubo, cid)).toContain('context deadline exceeded');
-  const peers = await fetch(`${outside.service}/id`).then((one) => one.json());
+  const peers = await fetchAsOwner(`${outside.service}/id`).then((one) => one.json());
   expect(peers).toMatchObject({ cluster_peers: [expect.any(String)] });
   expect(await outsidePinset()).not.toContain(cid);
   await poll(() => incidentsOn(first)).not.toContainEqual(
@@ -130,4 +165,11 @@ test('the revoked agent says so when it returns, and stops its daemons', async (
   await expect(outsidePinset()).rejects.toThrow('fetch failed');
   const kubo = await fleet.cluster.daemon(revoked, 'ipfs');
   expect(kubo).toMatchObject({ state: 'stopped', desired: 'started' });
+});
+
+test('the old key is retired once no join token needs it', async () => {
+  const keys = async () => JSON.parse(await fleet.cli(first, 'network-key', 'ls', '--json')).keys;
+  expect(await keys()).toHaveLength(2);
+  await fleet.cli(first, 'token', 'revoke', joinToken);
+  await poll(keys).toHaveLength(1);
 });

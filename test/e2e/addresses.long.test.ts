@@ -6,6 +6,7 @@ import { afterEach, expect, test } from 'vitest';
 import { needs } from '../machine.ts';
 import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { addFile, copiesWhere } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
@@ -61,9 +62,9 @@ test('two machines and a witness survive the loss of one, and the witness holds 
   await copiesWhere(it, cid, 'on both machines', (on) => on.length === 2);
   for (const name of ['master-1', 'worker-1']) {
     const url = `${it.node(name).url}/safe-to-stop?allowDowntime=true`;
-    const seen = async () => (await fetch(url)).json();
+    const seen = async () => (await fetchAsOwner(url)).json();
     await until(`${name} may stop`, () => getJson(url), { deadlineMs: 60_000, seen });
-    const plain = await (await fetch(`${it.node(name).url}/safe-to-stop`)).json();
+    const plain = await (await fetchAsOwner(`${it.node(name).url}/safe-to-stop`)).json();
     expect(plain).toMatchObject({ safe: false, reasons: [{ code: 'writes' }] });
   }
 });
@@ -151,7 +152,7 @@ test('a node that nobody can dial gets no vote and is named; a leecher may only 
   const text = await until(
     'the leecher reads it',
     async () => {
-      const got = await fetch(`${url}/v1/content/${cid}`);
+      const got = await fetchAsOwner(`${url}/v1/content/${cid}`);
       return got.ok ? got.text() : null;
     },
     { deadlineMs: 60_000 },

@@ -1,5 +1,6 @@
 /** Asking nodes, and asking again until the answer is the wanted one or the time is over. */
 import { setTimeout as wait } from 'node:timers/promises';
+import { fetchAsOwner } from './owner.ts';
 
 /** Each question costs the agents processor time, so a long wait asks less often. */
 const pauseAfter = (waitedMs: number): number => Math.min(Math.max(50, waitedMs / 10), 500);
@@ -30,7 +31,7 @@ export async function getJson<T>(
 ): Promise<T | null> {
   const { timeoutMs = 5000, token } = options;
   try {
-    const response = await fetch(url, {
+    const response = await fetchAsOwner(url, {
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       signal: AbortSignal.timeout(timeoutMs),
     });

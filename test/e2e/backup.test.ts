@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 let cluster: Cluster | null = null;
@@ -182,7 +183,7 @@ test('the blocks come along as CAR and are there in the new cluster at once', as
   const got = await until(
     'the content is served',
     async () => {
-      const answer = await fetch(`${place.url}/v1/content/${cid}`);
+      const answer = await fetchAsOwner(`${place.url}/v1/content/${cid}`);
       return answer.ok ? Buffer.from(await answer.arrayBuffer()) : null;
     },
     { deadlineMs: 60_000 },

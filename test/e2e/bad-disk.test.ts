@@ -8,6 +8,7 @@ import { present } from '../../src/base/assert.ts';
 import { type BadDisk, createBadDisk } from '../disk-faults/bad-disk.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { addFile, copiesWhere, pinOf } from './pins.ts';
 import { send } from './requests.ts';
 import { blocksOf, embeddedBlocks, keyOf, rowFileIn } from './stored-blocks.ts';
@@ -47,7 +48,7 @@ const eventually = (what: string, holds: () => Promise<boolean | undefined> | bo
   until(what, async () => (await holds()) || null, { deadlineMs: 90_000, everyMs: 200 });
 
 async function read(name: string, cid: string): Promise<number> {
-  const response = await fetch(`${cluster.node(name).url}/v1/content/${cid}`);
+  const response = await fetchAsOwner(`${cluster.node(name).url}/v1/content/${cid}`);
   await response.arrayBuffer();
   return response.status;
 }

@@ -8,6 +8,7 @@ import { networkInterfaces } from 'node:os';
 import { line } from '../chaos/shell.ts';
 import { type Cluster, getJson, type Page, until } from './cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
+import { fetchAsOwner } from './owner.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';
 
 const [scenario = '', olderProgram] = process.argv.slice(2);
@@ -141,7 +142,7 @@ async function cutBetweenFollowers(): Promise<void> {
     until(
       `safe-to-stop answers ${status}`,
       async () => {
-        const response = await fetch(`${url}/safe-to-stop`);
+        const response = await fetchAsOwner(`${url}/safe-to-stop`);
         const text = await response.text();
         return response.status === status ? text : null;
       },

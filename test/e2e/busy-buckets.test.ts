@@ -81,7 +81,7 @@ test('writes that lack holders raise an incident, and fewer copies end it', asyn
   const incidentOf = async () =>
     (await cluster.status('witness-1'))?.incidents.find(({ code }) => code === 'writes-refused');
   await eventually('the incident is raised', async () => ((await incidentOf()) ? null : 'none'));
-  expect((await incidentOf())?.text).toMatch(new RegExp(`write to short fails.*${away}`));
+  expect((await incidentOf())?.text).toMatch(new RegExp(`write to @short fails.*${away}`));
   await must(master, 'name', 'set', 'short', '--min', '1');
   await writers.goOn();
   await eventually('the incident ends', async () => (await incidentOf()) ?? null);

@@ -23,6 +23,7 @@ import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { getJson, until } from './ask.ts';
 import { killTestedDaemons, withTestedEngine } from './engine.ts';
+import { own } from './owner.ts';
 import { freePorts } from './ports.ts';
 import { nodeBinary, programIn } from './program.ts';
 import { onSmallDisk, pathInside } from './small-disk.ts';
@@ -287,14 +288,15 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     if (which === 'SIGKILL') await killTestedDaemons(find(name).data);
   }
 
-  /** Beyond loopback the status needs the token, which a node writes at its first start. */
-  function status(name: string): Promise<Page | null> {
-    const { url, data, place } = find(name);
-    const file = join(data, 'http.token');
-    const isNeeded = !place.host.startsWith('127.') && existsSync(file);
-    const token = isNeeded ? readFileSync(file, 'utf8').trim() : undefined;
-    return getJson<Page>(`${url}/status`, { token });
+  function token(name: string): string {
+    const { data, child } = find(name);
+    const mounted = options.diskMegabytes !== undefined && child?.pid !== undefined;
+    const folder = mounted ? pathInside(child.pid, data) : data;
+    return readFileSync(join(folder, 'http.token'), 'utf8').trim();
   }
+
+  const disowners = processes.map((node) => own(node, () => token(node.name)));
+  const status = (name: string): Promise<Page | null> => getJson<Page>(`${find(name).url}/status`);
 
   /** What a wait for a leader tells when it was in vain. */
   const seen = (): Promise<unknown> =>
@@ -340,13 +342,9 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
       };
       await until(`${count} vote, and ${spare} may be lost`, settled, { deadlineMs, seen });
     },
-    token: (name) => {
-      const { data, child } = find(name);
-      const mounted = options.diskMegabytes !== undefined && child?.pid !== undefined;
-      const folder = mounted ? pathInside(child.pid, data) : data;
-      return readFileSync(join(folder, 'http.token'), 'utf8').trim();
-    },
+    token,
     stop: async () => {
+      for (const disown of disowners) disown();
       await Promise.all(
         processes.map(async ({ child }) => {
           if (child === null) return;

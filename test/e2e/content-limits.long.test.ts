@@ -16,6 +16,7 @@ import {
 } from '../unit/content/dag-blocks.ts';
 import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { addFile } from './pins.ts';
 import { fill, freeBytes, makeRoom, pathInside } from './small-disk.ts';
 
@@ -80,10 +81,10 @@ test('a tree that is too large is refused by the indexer and by a listing', asyn
   const cid = await addCar(stacked(rawBlock('x'), 40, (a) => folderBlock({ a, b: a })));
   const failures = [{ cid, error: expect.stringContaining('1000000 entries') }];
   await expect.poll(indexing, deadline).toMatchObject({ pending: 0, failures, retrying: [] });
-  const listing = await fetch(`${cluster.node('master-1').url}/v1/content/${cid}?list=true`);
+  const listing = await fetchAsOwner(`${cluster.node('master-1').url}/v1/content/${cid}?list=true`);
   expect(await listing.json()).toMatchObject({ code: 'too-large' });
   const large = await addCar(stacked(rawBlock('x'), 10, (a) => folderBlock({ a, b: a })));
-  const paged = await fetch(`${cluster.node('master-1').url}/v1/content/${large}?list=true`);
+  const paged = await fetchAsOwner(`${cluster.node('master-1').url}/v1/content/${large}?list=true`);
   expect(await paged.json()).toMatchObject({ cid: large, items: { length: 2046 } });
 });
 
@@ -115,7 +116,7 @@ test('indexing resumes when the disk has room again', async (context) => {
   const node = cluster.node('master-1');
   const disk = pathInside(present(node.pid(), 'the pid'), node.data);
   fill(disk, 270 * mebibyte);
-  const lowDisk = async () => (await fetch(`${node.url}/v1/members/master-1`)).text();
+  const lowDisk = async () => (await fetchAsOwner(`${node.url}/v1/members/master-1`)).text();
   await expect.poll(lowDisk, deadline).toMatch(/"diskFreeBytes":2[78]\d{7}\b/);
   await addCar([rawBlock('later')]);
   await expect.poll(indexing, deadline).toMatchObject({ waiting: expect.any(String), indexed: 0 });

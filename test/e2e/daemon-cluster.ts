@@ -8,6 +8,7 @@ import type { DaemonView } from '../../src/daemons/api.ts';
 import { adoptProcess } from '../../src/daemons/process.ts';
 import { type DaemonType, daemonTypes } from '../../src/wire/enums.ts';
 import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
+import { fetchAsOwner } from './owner.ts';
 
 export interface ReportedDaemon {
   readonly seq: number;
@@ -65,7 +66,7 @@ export async function createDaemonCluster(
         },
       ),
     act: async (name, method, path, body) => {
-      const response = await fetch(`${urlOf(name)}/v1/daemons/${path}`, {
+      const response = await fetchAsOwner(`${urlOf(name)}/v1/daemons/${path}`, {
         method,
         headers: {
           authorization: `Bearer ${cluster.token(name)}`,
@@ -96,7 +97,7 @@ export function createReader(url: string, everyMs = 100) {
   const ask = async (): Promise<void> => {
     const from = performance.now();
     try {
-      const response = await fetch(url, { signal: AbortSignal.timeout(10_000) });
+      const response = await fetchAsOwner(url, { signal: AbortSignal.timeout(10_000) });
       await response.text();
       statuses.add(response.status);
     } catch (thrown) {

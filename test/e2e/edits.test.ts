@@ -7,6 +7,7 @@ import type { AskedChange } from '../../src/wire/edit-message.ts';
 import { runsWholeTables } from '../tables.ts';
 import { createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
 const clients = runsWholeTables ? 64 : 16;
@@ -62,7 +63,7 @@ async function work(client: number, run: { acknowledged: number; isOver: boolean
 
 /** A node that has just returned may have to fetch the blocks, so a read has no time limit. */
 async function read(url: string): Promise<string> {
-  const response = await fetch(url);
+  const response = await fetchAsOwner(url);
   const text = await response.text();
   expect(response.status, `${url}: ${text}`).toBe(200);
   return text;

@@ -14,14 +14,14 @@ const found = engines.find((engine) => engine === asked);
 if (found === undefined) throw new Error(`BELLWETHER_ENGINE is none of ${engines.join(', ')}`);
 export const testedEngine = found;
 
-export const portsPerNode = 9;
+export const portsPerNode = 6;
 
 /** Managed daemons that reach only loopback, each on ports of its own. */
 export function localDaemons(ports: readonly number[]) {
-  const [rpc, gateway, swarm, api, proxy, cluster, pinning, follow, followSwarm] = ports;
+  const [swarm, api, cluster, pinning, follow, followSwarm] = ports;
   return {
-    ipfs: { mode: 'managed', network: 'local', ports: { rpc, gateway, swarm } },
-    ipfs_cluster_service: { mode: 'by-role', ports: { api, proxy, cluster, pinning } },
+    ipfs: { mode: 'managed', network: 'local', ports: { swarm } },
+    ipfs_cluster_service: { mode: 'by-role', ports: { api, cluster, pinning } },
     ipfs_cluster_follow: { mode: 'by-role', ports: { api: follow, cluster: followSwarm } },
   };
 }

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createClient, type NameHistory } from '../../src/client/index.ts';
 import { createCluster } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
 
@@ -75,7 +76,7 @@ test('a name moves, rolls back, and releases its old version after a failover', 
   expect(
     jsonOf<NameHistory>(await run('name', 'history', 'site', '--json')).versions,
   ).toMatchObject([{ cid: part }]);
-  expect(await (await fetch(`${url}/ipfs/@site/a.txt`)).text()).toBe('A walrus swims.');
+  expect(await (await fetchAsOwner(`${url}/ipfs/@site/a.txt`)).text()).toBe('A walrus swims.');
   expect(await cli('name', 'ls')).toContain(part);
   expect(await cli('name', 'rm', 'site')).toBe('removed @site\n');
 });

@@ -7,13 +7,14 @@ import { reportTiming } from '../timing.ts';
 import { type Cluster, getJson, until } from './cluster.ts';
 import { jsonOf } from './command.ts';
 import { command, startCluster } from './operator.ts';
+import { fetchAsOwner } from './owner.ts';
 import { addFile, copiesOn, copiesWhere, pinOf } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 /** The node's own answer, once it is yes. */
 const mayStop = (of: Cluster, name: string) => {
   const url = `${of.node(name).url}/safe-to-stop`;
-  const seen = async () => (await fetch(url)).json();
+  const seen = async () => (await fetchAsOwner(url)).json();
   return until(`${name} may stop`, () => getJson(url), { deadlineMs: 60_000, seen });
 };
 
@@ -72,7 +73,7 @@ test('a rolling restart gated on safe-to-stop loses no write and stays above the
     const no = await until(
       `${second} may not stop`,
       async () => {
-        const answer = await fetch(`${it.node(second).url}/safe-to-stop`);
+        const answer = await fetchAsOwner(`${it.node(second).url}/safe-to-stop`);
         return answer.status === 503 ? answer.json() : null;
       },
       { deadlineMs: 60_000 },

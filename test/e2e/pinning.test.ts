@@ -7,6 +7,7 @@ import { code as rawCode } from 'multiformats/codecs/raw';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster } from './cluster.ts';
+import { fetchAsOwner } from './owner.ts';
 import { copiesWhere, pinOf } from './pins.ts';
 
 const cidOf = async (text: string): Promise<string> =>
@@ -55,12 +56,12 @@ test('replaced content outlasts a restart and a new leader, until its successor 
     await cluster.voters(3);
   }
   await copiesWhere(cluster, old, 'two or more', (on) => on.length >= 2);
-  expect(await (await fetch(`${url}/v1/content/${old}`)).text()).toBe('old');
+  expect(await (await fetchAsOwner(`${url}/v1/content/${old}`)).text()).toBe('old');
 
   expect((await post('/v1/content?name=new', 'new')).cid).toBe(await cidOf('new'));
   for (const cid of [old, await cidOf('between')])
     await expect
-      .poll(async () => (await fetch(`${url}/v1/pins/${cid}`)).status, { timeout: 60_000 })
+      .poll(async () => (await fetchAsOwner(`${url}/v1/pins/${cid}`)).status, { timeout: 60_000 })
       .toBe(404);
   expect(await pinOf(cluster, 'worker-1', await cidOf('new'))).not.toBeNull();
 });

@@ -9,6 +9,7 @@ import { finished } from 'node:stream/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { createCluster, freePorts } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 
 const largeBytes = 24 * 1024 * 1024;
 const names = ['master-1', 'master-2', 'worker-1'];
@@ -59,7 +60,7 @@ const crowd = Array.from({ length: 80 }, (_, at) => 1 + Math.floor(at / 16));
 async function expectOthersServed(): Promise<void> {
   expect(`${await buffer(await visit(9, ''))}`).toBe('home');
   expect((await buffer(await visit(9, 'large.zip'))).length).toBe(largeBytes);
-  const own = await fetch(`${cluster.node('master-1').url}/ipfs/${cid}/large.zip`);
+  const own = await fetchAsOwner(`${cluster.node('master-1').url}/ipfs/${cid}/large.zip`);
   expect((await own.bytes()).length).toBe(largeBytes);
   expect((await setPublic('master-1', true)).status).toBe(200);
 }

@@ -7,6 +7,7 @@ import { afterEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'worker-3'];
@@ -98,7 +99,7 @@ test('three of five voters are killed', async () => {
       lost: [],
       doubled: [],
     });
-  const got = await fetch(`${target.url}/v1/content/${cid}`);
+  const got = await fetchAsOwner(`${target.url}/v1/content/${cid}`);
   expect(await got.text()).toBe(text);
   const run = (...words: string[]) =>
     runCommand(it.program, [...words, '--data', it.node('worker-3').data]);

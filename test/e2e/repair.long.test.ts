@@ -7,6 +7,7 @@ import { join as pathOf } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
 let cluster: Cluster | null = null;
@@ -210,7 +211,7 @@ test('a damaged log lets a node come back as a new one only', async () => {
   await complete(it, 'worker-1', writer);
   const page = await it.status('worker-1');
   expect(page?.node.peerId).not.toBe(before?.node.peerId);
-  const got = await fetch(`${it.node('worker-1').url}/v1/content/${cid}`);
+  const got = await fetchAsOwner(`${it.node('worker-1').url}/v1/content/${cid}`);
   expect(await got.text()).toBe('a block that stays');
 });
 

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { startEmbedder } from './embedder.ts';
+import { fetchAsOwner } from './owner.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
 
@@ -34,7 +35,7 @@ test('a version costs what changed, and a deleted file leaves the stored results
     });
   }
   const get = async (path: string): Promise<Answer> =>
-    (await fetch(`${cluster.node('worker-1').url}/v1/${path}`)).json() as Promise<Answer>;
+    (await fetchAsOwner(`${cluster.node('worker-1').url}/v1/${path}`)).json() as Promise<Answer>;
   const found = async (word: string) => (await get(`search?q=${word}&mode=text`)).hits;
   const stored = async (): Promise<string[]> =>
     (await get('index/content_metadata?limit=1000&prefix=$bw/text/')).entries.map(

@@ -8,6 +8,7 @@ import type { IndexingStatus } from '../../src/search/api.ts';
 import { pdfOf } from '../unit/search/pdf.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 import { nodeBinary } from './program.ts';
 
 process.env.BELLWETHER_INDEX_EMBEDDER = 'local';
@@ -24,7 +25,7 @@ async function call(name: string, path: string, body?: object, method = 'POST'):
     'content-type': 'application/json',
   };
   const how = body === undefined ? {} : { method, headers, body: JSON.stringify(body) };
-  return (await fetch(`${cluster.node(name).url}${path}`, how)).json();
+  return (await fetchAsOwner(`${cluster.node(name).url}${path}`, how)).json();
 }
 const cli = (name: string, ...words: string[]) =>
   runCommand(cluster.program, [...words, '--data', cluster.node(name).data]);

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster, until } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { fetchAsOwner } from './owner.ts';
 
 const secret = 'opensesame';
 const names = ['master-1', 'worker-1'];
@@ -54,7 +55,8 @@ test('no secret reaches the status, logs, events, the support bundle or a backup
       expect(exit, err).toBe(0);
       return out + err;
     };
-    const read = async (path: string): Promise<string> => (await fetch(`${url}${path}`)).text();
+    const read = async (path: string): Promise<string> =>
+      (await fetchAsOwner(`${url}${path}`)).text();
     writeFileSync(join(dir, name), `a text of ${name}`);
     await run('add', join(dir, name));
     await until(

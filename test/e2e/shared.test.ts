@@ -17,6 +17,7 @@ describe('share links', async () => void (await import('./shared/share-links.ts'
 describe('proxies', async () => void (await import('./shared/proxies.ts')));
 describe('frequent versions', async () => void (await import('./shared/frequent-versions.ts')));
 describe('publishing', async () => void (await import('./shared/publish.ts')));
+describe('strangers', async () => void (await import('./shared/stranger.ts')));
 // Last, because its many pins would crowd the others' listings.
 describe('fresh reads', async () => void (await import('./shared/fresh-reads.ts')));
 // Its large files would fill the listings that the others read.

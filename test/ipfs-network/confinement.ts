@@ -125,7 +125,10 @@ export async function localKubo(dir: string): Promise<void> {
   const cid = await add();
   assert.equal(await strangerReads(cid), true, 'a public kubo serves it');
 
-  await restart({ content, daemons: { ipfs: { network: 'local', settings: peering } } });
+  await restart({
+    content,
+    daemons: { ipfs: { network: 'local', privateNetwork: false, settings: peering } },
+  });
   assert.equal(await strangerReads(cid), false, 'it was read from a local kubo');
   assert.equal((await status())?.publishesContent, false);
 

@@ -7,6 +7,7 @@ import { largeDht } from './large-dht.ts';
 import { serviceByHttp, serviceByWebSocket } from './pinning-service.ts';
 import { privacy } from './privacy.ts';
 import { slowLink } from './slow-link.ts';
+import { upgradeAsPublic, upgradeOwnKubos, upgradeToPrivate } from './upgrading.ts';
 
 const scenarios = {
   privacy,
@@ -19,6 +20,9 @@ const scenarios = {
   largeDht,
   serviceByWebSocket,
   serviceByHttp,
+  upgradeToPrivate,
+  upgradeAsPublic,
+  upgradeOwnKubos,
 };
 export type Scenario = keyof typeof scenarios;
 

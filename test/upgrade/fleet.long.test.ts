@@ -9,6 +9,7 @@ import { createDaemonCluster, type DaemonCluster } from '../daemons/daemon-clust
 import { service } from '../daemons/shared-fleet.ts';
 import { getJson } from '../e2e/ask.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const first = 'master-1';
@@ -73,7 +74,9 @@ function startAdding(cluster: DaemonCluster) {
 /** What a machine lacks of the files, after a garbage collection in its kubo. */
 async function lackedBy(cluster: DaemonCluster, name: string, files: ReadonlyMap<string, string>) {
   async function call(type: string, method: string, path: string): Promise<string> {
-    const response = await fetch(`${(await cluster.daemon(name, type))?.url}/${path}`, { method });
+    const response = await fetchAsOwner(`${(await cluster.daemon(name, type))?.url}/${path}`, {
+      method,
+    });
     return response.text();
   }
   const pinset = await call(peerOf(name), 'GET', 'allocations');

@@ -5,6 +5,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { createSharedFleet, poll, service } from '../daemons/shared-fleet.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const first = 'master-1';
@@ -46,9 +47,9 @@ test('an upgraded fleet keeps every pin that it lists after a mass unpin and a c
 
   const url = (await cluster.daemon(first, service))?.url;
   for (const cid of files.keys())
-    expect((await fetch(`${url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
+    expect((await fetchAsOwner(`${url}/pins/${cid}`, { method: 'DELETE' })).status).toBe(200);
   for (const name of names) await poll(async () => (await pinCounts(name)).peers).toBe(0);
-  expect((await fetch(`${url}/ipfs/gc`, { method: 'POST' })).status).toBe(200);
+  expect((await fetchAsOwner(`${url}/ipfs/gc`, { method: 'POST' })).status).toBe(200);
   await poll(() => fleet.cli(first, 'status')).toContain('gone from ipfs-cluster');
 
   for (const name of names) {

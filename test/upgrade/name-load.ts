@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Cluster } from '../e2e/cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 
 /** The name keeps twice as many, since a sync that failed may have made a version too. */
 const checkedVersions = 10;
@@ -48,7 +49,7 @@ export function createNameLoad(
     const url = `${cluster.node(node).url}/v1/names/edited/files/${text}.txt`;
     const signal = AbortSignal.timeout(20_000);
     const request = { method: 'PUT', headers: headersOf(node), body: text, signal };
-    const response = await fetch(url, request).catch(String);
+    const response = await fetchAsOwner(url, request).catch(String);
     if (typeof response === 'string') return response;
     const answer = await response.text();
     if (!response.ok) return answer;

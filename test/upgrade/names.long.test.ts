@@ -8,6 +8,7 @@ import { nobodysCid } from '../conformance/content.ts';
 import { freePorts } from '../e2e/cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
 import { createMixedCluster } from '../e2e/mixed-cluster.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
@@ -50,7 +51,7 @@ test('a name waits for the last upgrade, and an old member counts its holds', as
   });
   const { requestid } = (await made.json()) as { requestid: string };
   const how = { method: 'DELETE', headers: { authorization } };
-  expect((await fetch(`${requests}/${requestid}`, how)).status).toBe(202);
+  expect((await fetchAsOwner(`${requests}/${requestid}`, how)).status).toBe(202);
   expect((await master.deletePin({ cid: '@site' })).keptFor).toEqual(['site']);
   expect(await worker.getPin({ cid })).toMatchObject({ name: 'site' });
   expect((await master.deleteName({ name: 'site' })).unpinned).toEqual([cid]);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from '../e2e/pins.ts';
 import { builtVersion, configure, packRelease, runningOn } from '../e2e/releases.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
@@ -40,7 +41,7 @@ test('a release on trial stores small blocks and search results where the old on
   writeFileSync(notes, `${'Many words. '.repeat(2000)} A walrus.`);
   await run('add', notes);
   const found = async () =>
-    ((await (await fetch(`${url}/v1/search?q=walrus`)).json()) as { hits: unknown[] }).hits;
+    ((await (await fetchAsOwner(`${url}/v1/search?q=walrus`)).json()) as { hits: unknown[] }).hits;
   await expect.poll(found, { timeout: deadlineMs }).toHaveLength(1);
   const { attempt } = JSON.parse(readFileSync(join(data, 'update/state.json'), 'utf8'));
   process.kill(attempt.child.pid, 'SIGKILL');

@@ -9,6 +9,7 @@ import { expect, onTestFinished } from 'vitest';
 import { supports } from '../../src/wire/features.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile, copiesWhere } from '../e2e/pins.ts';
 import { rowFileIn } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex } from '../e2e/writer.ts';
@@ -177,7 +178,7 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
     if (entryNode === name) entryNode = 'worker-1';
     await until(
       `${name} is safe to stop`,
-      async () => (await fetch(`${cluster.node(name).url}/safe-to-stop`)).ok || null,
+      async () => (await fetchAsOwner(`${cluster.node(name).url}/safe-to-stop`)).ok || null,
       { deadlineMs },
     );
     await underAdds(async () => {

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCluster } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { startEmbedder } from '../e2e/embedder.ts';
+import { fetchAsOwner } from '../e2e/owner.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const names = ['master-1', 'master-2', 'master-3'];
@@ -24,7 +25,10 @@ test('every node answers searches throughout, and old results gain formats and l
   await cluster.voters(3);
   await cluster.leader();
   const get = async (name: string, path: string) =>
-    (await (await fetch(`${cluster.node(name).url}${path}`)).json()) as Record<string, unknown>;
+    (await (await fetchAsOwner(`${cluster.node(name).url}${path}`)).json()) as Record<
+      string,
+      unknown
+    >;
   // An upgraded node builds its index anew, and a query waits for that for half of its timeout.
   const search = async (name: string, word: string) => {
     const { hits, notice } = await get(name, `/v1/search?q=${word}&mode=text&timeoutMs=60000`);

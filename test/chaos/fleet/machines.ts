@@ -6,9 +6,11 @@
 import { appendFileSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../../src/base/assert.ts';
+import { socketPathOf } from '../../../src/daemons/private-access.ts';
 import { daemonsFolder } from '../../daemons/binaries.ts';
 import { until } from '../../e2e/ask.ts';
 import { type Ended, runCommand } from '../../e2e/command.ts';
+import { fetchAsOwner } from '../../e2e/owner.ts';
 import type { EndRecord } from '../acting.ts';
 import { type ChaosNode, createCluster, machineMs } from '../cluster.ts';
 import { contentPort, createNetwork } from '../network.ts';
@@ -16,7 +18,7 @@ import { createDaemonLogs } from './daemon-logs.ts';
 import { type Engine, hasPeers } from './rules.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
-const apiPorts = { kubo: 5001, service: 9094, follower: 9097 };
+const apiPorts = { service: 9094, follower: 9097 };
 /** The mirror leaves 1 GiB free. The images are sparse. */
 const diskMegabytes = 2048;
 /** Longer than any fault, so that a client waits for a frozen process. */
@@ -39,11 +41,17 @@ export const peerTypeOf = (node: ChaosNode): string =>
 
 async function request(url: string, init: RequestInit): Promise<Answer> {
   try {
-    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(requestMsMax) });
+    const response = await fetchAsOwner(url, {
+      ...init,
+      signal: AbortSignal.timeout(requestMsMax),
+    });
     return { status: response.status, text: await response.text() };
   } catch (thrown) {
     const { code } = ((thrown as Error).cause ?? {}) as NodeJS.ErrnoException;
-    return { status: code === 'ECONNREFUSED' ? 'refused' : 'silent', text: `${code ?? thrown}` };
+    return {
+      status: ['ECONNREFUSED', 'ENOENT'].includes(code ?? '') ? 'refused' : 'silent',
+      text: `${code ?? thrown}`,
+    };
   }
 }
 
@@ -74,7 +82,7 @@ const configOf = (engine: Engine) => ({
   index: { enabled: false },
   daemons: {
     coolDownMs: 5000,
-    ipfs: { mode: 'managed', privateNetwork: true },
+    ipfs: { mode: 'managed' },
     ipfs_cluster_service: { mode: hasPeers(engine) ? 'by-role' : 'off' },
     ipfs_cluster_follow: { mode: hasPeers(engine) ? 'by-role' : 'off' },
   },
@@ -186,7 +194,7 @@ export async function createFleet(
     kubo: (node: ChaosNode, path: string, file?: Buffer): Promise<Answer> => {
       const body = new FormData();
       if (file !== undefined) body.set('file', new Blob([new Uint8Array(file)]));
-      const url = `${urlOf(node, apiPorts.kubo)}/api/v0/${path}`;
+      const url = `unix:${socketPathOf(join(node.data, 'daemons/ipfs'), 'rpc.sock')}/api/v0/${path}`;
       return request(url, { method: 'POST', body: file === undefined ? null : body });
     },
   };

@@ -1,7 +1,8 @@
 /** Takes the daemons from their agents, and runs them as an operator's service manager would. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { openSync, readFileSync } from 'node:fs';
+import { openSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { present } from '../../../src/base/assert.ts';
 import { apiPorts, daemonsOf, type Machines, type Target } from './machines.ts';
 
@@ -17,6 +18,15 @@ interface Unit {
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   child?: ChildProcess;
+}
+
+const kuboApi = `/ip4/127.0.0.1/tcp/${apiPorts.ipfs}`;
+
+function openKubo(folder: string): void {
+  const file = join(folder, 'config');
+  const config = JSON.parse(readFileSync(file, 'utf8'));
+  config.Addresses.API = kuboApi;
+  writeFileSync(file, JSON.stringify(config));
 }
 
 export async function makeExternal(machines: Machines): Promise<Operator> {
@@ -44,6 +54,10 @@ export async function makeExternal(machines: Machines): Promise<Operator> {
       /[\d.]{7,}/,
       '0.0.0.0',
     );
+    delete env.CLUSTER_RESTAPI_BASICAUTHCREDENTIALS;
+    env.CLUSTER_IPFSHTTP_NODEMULTIADDRESS &&= kuboApi;
+    env.CLUSTER_IPFSPROXY_NODEMULTIADDRESS &&= kuboApi;
+    env.CLUSTER_IPFSPROXY_LISTENMULTIADDRESS &&= '/ip4/127.0.0.1/tcp/9095';
     install(target, { argv: read('cmdline'), env });
   }
 
@@ -72,7 +86,10 @@ export async function makeExternal(machines: Machines): Promise<Operator> {
   };
 
   await Promise.all(names.map((name) => machines.signal(name, 'SIGTERM')));
-  for (const target of all.filter(({ type }) => type === 'ipfs')) await restart(target);
+  for (const target of all.filter(({ type }) => type === 'ipfs')) {
+    openKubo(machines.folderOf(target));
+    await restart(target);
+  }
   for (const name of names) machines.start(name);
   // A follower gets its configuration from its agent.
   await machines.leader();

@@ -11,8 +11,10 @@ import { execa } from 'execa';
 import { assert, present } from '../../../src/base/assert.ts';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { programs } from '../../../src/daemons/binaries.ts';
+import { socketPathOf } from '../../../src/daemons/private-access.ts';
 import { line } from '../../chaos/shell.ts';
 import { createCluster, getJson, type Place } from '../../e2e/cluster.ts';
+import { credentialsIn } from '../../e2e/owner.ts';
 import { daemonBinary } from '../binaries.ts';
 
 export const apiPorts = { ipfs: 5001, ipfs_cluster_service: 9094, ipfs_cluster_follow: 9097 };
@@ -60,7 +62,6 @@ export async function createMachines(dir: string, names: readonly string[]) {
     mode: 'managed',
     binary: binaryOf(target),
     folder: folderOf(target),
-    ...(target.type === 'ipfs' && { privateNetwork: true }),
   });
   const cluster = await createCluster({
     dir,
@@ -89,6 +90,14 @@ export async function createMachines(dir: string, names: readonly string[]) {
     fetch(`${cluster.node(name).url}${path}`, {
       headers: { authorization: `Bearer ${cluster.token(name)}` },
     });
+  /** The flags of curl for a daemon. An external kubo has its usual port. */
+  function accessTo(target: Target): string[] {
+    const credentials = credentialsIn(folderOf(target));
+    if (target.type !== 'ipfs') return credentials === null ? [] : ['--user', credentials];
+    const { daemons } = JSON.parse(readFileSync(join(dir, `${target.name}.yaml`), 'utf8'));
+    const socket = socketPathOf(join(dir, target.name, 'daemons/ipfs'), 'rpc.sock');
+    return daemons.ipfs.mode === 'external' ? [] : ['--unix-socket', socket];
+  }
 
   return {
     ...cluster,
@@ -112,7 +121,8 @@ export async function createMachines(dir: string, names: readonly string[]) {
     ask: ({ name, type }: Target, path: string): Promise<string | null> => {
       const [method, base] = type === 'ipfs' ? ['POST', '/api/v0'] : ['GET', ''];
       const url = `http://127.0.0.1:${apiPorts[type]}${base}/${path}`;
-      return inside(name, ['curl', '-sfm3', '--noproxy', '*', '-X', method, url]).then(
+      const how = [...accessTo({ name, type }), '-X', method];
+      return inside(name, ['curl', '-sfm3', '--noproxy', '*', ...how, url]).then(
         ({ stdout }) => stdout,
         () => null,
       );

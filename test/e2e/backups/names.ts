@@ -15,6 +15,7 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
   const keyFile = join(cluster.dir, 'names.key');
   let ipns = '';
   let pin = '';
+  const opened = { urlPath: '', token: '' };
 
   const run = (node: string, words: readonly string[], input = ''): Promise<Ended> =>
     runCommand(cluster.program, [...words, '--data', cluster.node(node).data], {
@@ -51,6 +52,18 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
   const nameAt = (node: string): Promise<Name | null> =>
     getJson<Name>(`${cluster.node(node).url}/v1/names/site`);
 
+  /** The statuses of the site, the public pin, the share, and a read with the API token. */
+  function doorsOf(node: string): Promise<number[]> {
+    const gateway = `http://127.0.0.1:${gatewayPortOf(node)}`;
+    const answers = [
+      ...['/ipns/site/', `/ipfs/${pin}`, opened.urlPath].map((path) => fetch(gateway + path)),
+      fetch(`${cluster.node(node).url}/v1/names`, {
+        headers: { authorization: `Bearer ${opened.token}` },
+      }),
+    ];
+    return Promise.all(answers.map(async (answer) => (await answer).status));
+  }
+
   async function start(node: string): Promise<void> {
     cluster.start(node);
     const leads = async () => (await cluster.status(node))?.election.acting || null;
@@ -67,6 +80,11 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
     writeFileSync(file, 'for all');
     const words = ['add', file, '--public', '--min', '1', '--on', 'master-1', '--json'];
     pin = jsonOf<{ cid: string }>(await cli('master-1', ...words)).cid;
+    for (const making of [
+      ['share', pin],
+      ['api-token', 'create', '--name', 'app', '--scope', 'write'],
+    ])
+      Object.assign(opened, jsonOf(await cli('master-1', ...making, '--json')));
     const made = await run('master-1', ['backup', sealed, '--ask-passphrase'], passphrase);
     expect(made.out, made.err).toContain('sealed in it: the IPNS key of @site');
   });
@@ -80,12 +98,20 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
     const lost = jsonOf<{ cid: string }>(await sync('master-1', 'lost', '--json'));
     await expect.poll(() => targetAt('master-1'), deadline).toBe(`/ipfs/${lost.cid}`);
 
+    const keyless = await run('master-9', ['restore', sealed]);
+    expect(keyless).toMatchObject({ exit: 6, err: expect.stringContaining('give --key-file') });
     const words = ['restore', sealed, '--name', 'master-9', '--key-file', keyFile];
     const { out } = await cli('master-9', ...words);
     expect(out).toContain('\nrestored: the IPNS key of @site');
-    expect(out).toMatch(new RegExp(`PUBLIC again.*\\n  @site\\n  ${pin}\\n`));
+    expect(out).toMatch(/SUSPENDED.* 1 public name, 1 public pin, 1 share, 1 API token/);
     expect(out).toContain('Rules of 1 pin name nodes of the old cluster: master-1.');
     await start('master-9');
+    expect(await doorsOf('master-9')).toEqual([404, 404, 404, 401]);
+    await cli('master-9', 'suspended', '--resume', '@site');
+    expect(await doorsOf('master-9')).toEqual([200, 404, 404, 401]);
+    expect((await cli('master-9', 'suspended')).out).toContain(pin);
+    await cli('master-9', 'suspended', '--resume-all');
+    expect(await doorsOf('master-9')).toEqual([200, 200, 200, 200]);
     await expect.poll(() => targetAt('master-9'), deadline).toBe(saved);
     expect(await sequenceAt('master-9')).toBeGreaterThan(await sequenceAt('master-1'));
     const { cid } = jsonOf<{ cid: string }>(await sync('master-9', 'two', '--json'));
@@ -95,6 +121,8 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
       .poll(advice, deadline)
       .toContain('Rules name master-1, which the cluster does not');
     expect((await cli('master-9', 'cat', pin)).out).toBe('for all');
+
+    expect(readFileSync(sealed, 'latin1')).not.toMatch(/for all|notice/);
 
     const exported = join(cluster.dir, 'site.key');
     await cli('master-9', 'name', 'export', 'site', exported);
@@ -114,6 +142,7 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
     const { out } = await cli('master-8', 'restore', plain, '--name', 'master-8');
     expect(out).toContain('NOT restored: the IPNS key of @site');
     await start('master-8');
+    await cli('master-8', 'suspended', '--resume-all');
     expect((await sync('master-8', 'three')).out).toContain(`/ipns/${ipns} is NOT updated`);
 
     // A backup that lacks the key does not replace one that has it.

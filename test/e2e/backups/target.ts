@@ -5,6 +5,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { Status } from '../../../src/client/index.ts';
 import { bytesOf } from '../../conformance/content.ts';
 import { type Cluster, getJson } from '../cluster.ts';
+import { runCommand } from '../command.ts';
 import { type S3Target, sendS3 } from '../s3-requests.ts';
 import { commandsOn, filesBelow, type Made, writeTree } from '../shared/backup-target.ts';
 
@@ -123,6 +124,9 @@ export function targetSuite(cluster: Cluster, port: number, restoredNode: string
     await cli(restoredNode, 'restore', '--from', target, '--name', restoredNode);
     await startAlone(restoredNode);
     await expectContent(restoredNode, '@family', second);
+    expect((await sendS3(s3, 'GET /bucket/key')).status).toBe(403);
+    const resume = ['suspended', '--resume-all', '--data', cluster.node(restoredNode).data];
+    expect((await runCommand(cluster.program, resume)).exit).toBe(0);
     const object = { text: 'object', headers: { 'x-amz-meta-n': '1' } };
     expect(await sendS3(s3, 'GET /bucket/key')).toMatchObject(object);
     const refused = await run(restoredNode, 'backup', '--to', target);

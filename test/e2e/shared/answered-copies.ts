@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { doors, type Entrance, inPause } from '../doors.ts';
+import { fetchAsOwner } from '../owner.ts';
 import { addFile, copiesWhere, pinOf } from '../pins.ts';
 import { send } from '../requests.ts';
 import { blocksOf, storedBlocks } from '../stored-blocks.ts';
@@ -45,7 +46,7 @@ test('in a pause, an add of pinned content gets the further copy that it asks fo
 test('two nodes are enough for a pin of three copies, which keeps its minimum', async () => {
   const cid = await addFile(cluster, 'worker-1', 3, 3);
   const url = `${cluster.node('master-1').url}/v1/pins/${cid}`;
-  expect(await (await fetch(url)).json()).toMatchObject({ min: 3, verified: 2 });
+  expect(await (await fetchAsOwner(url)).json()).toMatchObject({ min: 3, verified: 2 });
   const headers = { authorization: `Bearer ${cluster.token('master-1')}` };
   expect((await fetch(url, { method: 'DELETE', headers })).status).toBe(200);
 });

@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runProgram } from '../../../src/cli/program.ts';
+import { fetchAsOwner } from '../owner.ts';
 import { send } from '../requests.ts';
 import { blocksOf, storedBlocks } from '../stored-blocks.ts';
 import { cluster } from './cluster.ts';
@@ -38,8 +39,8 @@ test('120 syncs leave the last ten versions, and a removal needs no confirmation
     cids.push((await json('sync', folder, 'busy')).cid);
     if (count % 60 === 0) await expect.poll(kept, deadline).toBe(10);
   }
-  expect((await fetch(`${url}/v1/pins/${cids[109]}`)).status).toBe(404);
-  const oldest = await fetch(`${url}/v1/content/${cids[110]}/a.txt`);
+  expect((await fetchAsOwner(`${url}/v1/pins/${cids[109]}`)).status).toBe(404);
+  const oldest = await fetchAsOwner(`${url}/v1/content/${cids[110]}/a.txt`);
   expect(await oldest.text()).toBe('x'.repeat(111));
   expect((await json('name', 'rm', 'busy')).unpinned).toEqual(cids.slice(110).reverse());
 });

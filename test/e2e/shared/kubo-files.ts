@@ -5,6 +5,7 @@ import { create } from 'kubo-rpc-client';
 import { expect, test } from 'vitest';
 import { until } from '../ask.ts';
 import { jsonOf, runCommand } from '../command.ts';
+import { fetchAsOwner } from '../owner.ts';
 import { cluster, gatewayPorts, kuboPorts, names } from './cluster.ts';
 
 const [gateway] = gatewayPorts;
@@ -75,7 +76,7 @@ test('block rm, key rm and repo gc need their scopes, and leave all that is pinn
   await expect.poll(() => removal(loose), deadline).toBe('removed');
   expect(await removal(shared)).toBe('removed');
   for (const cid of [root, shared, named]) expect(await removal(cid)).toMatch(/^pinned/);
-  expect((await fetch(`${url}/v1/pins/${loose}`)).status).toBe(404);
+  expect((await fetchAsOwner(`${url}/v1/pins/${loose}`)).status).toBe(404);
   await admin.key.rename('old', 'new');
   await admin.key.rm('new');
   await all(admin.repo.gc());
@@ -85,7 +86,7 @@ test('block rm, key rm and repo gc need their scopes, and leave all that is pinn
     expect(await text(cat(upload))).toBe('upload');
   }
   for (const name of ['old', 'new'])
-    expect(await (await fetch(`${url}/v1/content/@${name}`)).text()).toBe('named');
+    expect(await (await fetchAsOwner(`${url}/v1/content/@${name}`)).text()).toBe('named');
   const asked = {
     method: 'POST',
     headers: { authorization: `Bearer ${cluster.token('master-1')}` },
@@ -132,7 +133,9 @@ test('key rename --force replaces only the key of a private name, and no content
   expect(await idsOnWorker()).toEqual([undefined, giver.id, open.id]);
   await all(admin.repo.gc());
   for (const name of keyNames)
-    expect(await (await fetch(`${url}/v1/content/@${name}`)).text()).toBe(`content of ${name}`);
+    expect(await (await fetchAsOwner(`${url}/v1/content/@${name}`)).text()).toBe(
+      `content of ${name}`,
+    );
   for (const { id } of [giver, taker])
     expect((await fetch(`http://127.0.0.1:${gateway}/ipns/${id}`)).status).toBe(404);
   expect(await cli('name', 'rm', 'open', '--delete-key')).toMatchObject({ exit: 0 });

@@ -1,9 +1,9 @@
-/** Requests as a reverse proxy on the same machine passes them on, to each port with free reads. */
+/** Requests as a reverse proxy on the same machine passes them on, and the values of `readToken`. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Status } from '../../../src/client/index.ts';
-import { createCluster, freePorts, getJson, until } from '../cluster.ts';
+import { createCluster, freePorts, until } from '../cluster.ts';
 import { runCommand } from '../command.ts';
 import { send } from '../requests.ts';
 import { cluster, clusterApiPorts, kuboPorts } from './cluster.ts';
@@ -40,53 +40,59 @@ const mcpPortOf = (url: string, token: string): Promise<number> =>
     { deadlineMs: 60_000 },
   );
 
-test('a read that shows a proxy needs a token on every port, and a probe does not', async () => {
+const readsOf = async (url: string, token: string, ports: (number | undefined)[]) =>
+  [
+    [portOf(url), 'GET /v1/names', 401],
+    [portOf(url), 'GET /v1/content/@payroll/pay.txt', 401],
+    [portOf(url), 'GET /ipfs/@payroll/pay.txt', 401],
+    [ports[0], 'POST /api/v0/pin/ls', kuboRefusal],
+    [ports[1], 'GET /allocations', 401],
+    [await mcpPortOf(url, token), 'GET /mcp', 401],
+  ] as const;
+
+test('content needs a token on every port, the status only through a proxy, a probe never', async () => {
   const { url } = cluster.node(node);
   const token = cluster.token(node);
   const put = await send({ url, token }, 'PUT /v1/names/payroll/files/pay.txt', { body: 'pay' });
   expect(put.ok, put.text).toBe(true);
-  const reads = [
-    [portOf(url), 'GET /v1/names'],
-    [portOf(url), 'GET /v1/content/@payroll/pay.txt'],
-    [portOf(url), 'GET /ipfs/@payroll/pay.txt'],
-    [kuboPorts[0], 'POST /api/v0/pin/ls'],
-    [clusterApiPorts[0], 'GET /allocations'],
-    [await mcpPortOf(url, token), 'GET /mcp'],
-  ] as const;
-  for (const [port, request] of reads) {
-    const free = await statusOf(port, request, direct);
-    expect([401, 403], request).not.toContain(free);
-    const refused = port === kuboPorts[0] ? kuboRefusal : 401;
-    for (const head of proxied) {
-      const statuses = [
-        await statusOf(port, request, head),
-        await statusOf(port, request, `${head}\r\nAuthorization: Bearer ${token}`),
-      ];
-      expect(statuses, `${request} ${head}`).toEqual([refused, free]);
+  const reads = await readsOf(url, token, [kuboPorts[0], clusterApiPorts[0]]);
+  for (const [port, request, refused] of reads)
+    for (const head of [direct, ...proxied]) {
+      expect(await statusOf(port, request, head), `${request} ${head}`).toBe(refused);
+      const withToken = await statusOf(port, request, `${head}\r\nAuthorization: Bearer ${token}`);
+      expect([401, 403], `${request} ${head}`).not.toContain(withToken);
     }
-  }
+  expect(await statusOf(portOf(url), 'GET /status?node=worker-1', direct)).toBe(200);
   for (const head of [...proxied, 'HTTP/1.0']) {
+    expect(await statusOf(portOf(url), 'GET /status', head)).toBe(401);
     expect(await statusOf(portOf(url), 'GET /readyz', head)).toBe(200);
     expect(await statusOf(clusterApiPorts[0], 'GET /health', head)).toBe(204);
   }
-  expect(await statusOf(portOf(url), 'GET /v1/names', 'HTTP/1.0')).toBe(401);
 });
 
-test('with `readToken: always` every read needs a token, and commands find theirs', async () => {
-  const [proxyPort] = await freePorts(1);
-  const strict = await createCluster({
+test('`readToken: auto` frees all direct reads, `always` none, and commands find their token', async () => {
+  const ports = await freePorts(2);
+  const env = { BELLWETHER_READ_TOKEN: 'auto' };
+  const lone = await createCluster({
     names: [node],
-    env: { BELLWETHER_READ_TOKEN: 'always' },
-    configOf: () => ({ clusterApi: { proxyPort }, index: { enabled: false } }),
+    env,
+    configOf: () => ({
+      httpHosts: ['agent.example'],
+      clusterApi: { proxyPort: ports[0], port: ports[1] },
+    }),
   });
-  onTestFinished(strict.stop);
-  strict.startAll();
-  const { url, data } = strict.node(node);
-  const isReady = async () => (await getJson<{ ready: boolean }>(`${url}/readyz`))?.ready || null;
-  await until('it is ready', isReady, { deadlineMs: 60_000 });
-  const mcpPort = await mcpPortOf(url, strict.token(node));
-  expect(await statusOf(portOf(url), 'GET /v1/names', direct)).toBe(401);
-  expect(await statusOf(proxyPort, 'POST /api/v0/pin/ls', direct)).toBe(kuboRefusal);
-  expect(await statusOf(mcpPort, 'GET /mcp', direct)).toBe(401);
-  expect((await runCommand(strict.program, ['name', 'ls', '--data', data])).exit).toBe(0);
+  onTestFinished(lone.stop);
+  const { url, data } = lone.node(node);
+  lone.start(node);
+  await lone.leader();
+  for (const [port, request, refused] of await readsOf(url, lone.token(node), ports)) {
+    expect([401, 403], request).not.toContain(await statusOf(port, request, direct));
+    for (const head of proxied) expect(await statusOf(port, request, head), request).toBe(refused);
+  }
+  await lone.signal(node, 'SIGTERM');
+  env.BELLWETHER_READ_TOKEN = 'always';
+  lone.start(node);
+  await lone.leader();
+  expect(await statusOf(portOf(url), 'GET /status', direct)).toBe(401);
+  expect((await runCommand(lone.program, ['name', 'ls', '--data', data])).exit).toBe(0);
 });

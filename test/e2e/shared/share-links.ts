@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import type { ShareCreated } from '../../../src/client/index.ts';
 import { until } from '../ask.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
+import { fetchAsOwner } from '../owner.ts';
 import { cluster, gatewayPorts } from './cluster.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
@@ -38,7 +39,7 @@ const visit = (path: string): Promise<(string | number)[]> =>
   );
 
 const pinStatus = async (cid: string): Promise<number> =>
-  (await fetch(`${url}/v1/pins/${cid}`)).status;
+  (await fetchAsOwner(`${url}/v1/pins/${cid}`)).status;
 
 async function sync(name: string): Promise<string> {
   const folder = join(cluster.dir, 'folders', name);
