@@ -42,7 +42,8 @@ test('no door puts what looks secret into a public name, or makes it public', as
     409,
   );
   const kubo = { url: `http://127.0.0.1:${kuboPorts[0]}`, token: cluster.token('master-1') };
-  const copied = await send(kubo, `POST /api/v0/files/cp?arg=/ipfs/${cid}&arg=/door/a`);
+  await ask('PUT /v1/names/mfs', { cid: await emptyFolder(), public: true });
+  const copied = await send(kubo, `POST /api/v0/files/cp?arg=/ipfs/${cid}&arg=/a`);
   expect(copied.text).toContain('looks secret');
   for (const path of ['.env', '.git/config', 'notes.txt', 'a'])
     expect(await visit(`/ipns/door/${path}`), path).toBe(404);
