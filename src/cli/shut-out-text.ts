@@ -1,4 +1,5 @@
-/** What `leave`, `forget` and `revoke` take and say about the removed machine's keys. */
+/** What `leave`, `forget` and `revoke` take and say about the removed machine's keys and copies. */
+import { plural } from '../base/words.ts';
 import type { KeyRotation } from '../client/index.ts';
 import type { Context } from './command.ts';
 import { programText } from './program-name.ts';
@@ -11,6 +12,17 @@ export const keepKeyFlags = [
 /** It is sent only if given, since an agent of release 0.7 refuses it. */
 export const keepKeyOf = ({ options }: Context): true | undefined =>
   options.keepKey === true || undefined;
+
+/** What removing this member costs the pins. Ask before the removal. It only adds a warning. */
+export async function lossText({ client }: Context, name: string): Promise<string> {
+  const loss = await client.whatIf({ lose: [name] }).catch(() => null);
+  if (!loss?.pinsLost) return '';
+  return (
+    `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
+    `folder of ${name}: \`${programText()} pin ls --state under-replicated\` lists such pins, ` +
+    'and "Rejoin with a new key" in docs/recovery.md brings their blocks back.\n'
+  );
+}
 
 /** An agent of release 0.7 rotates nothing, and does not say so. */
 export function shutOutText({ keyRotation }: { readonly keyRotation?: KeyRotation }): string {

@@ -90,11 +90,17 @@ test("after `revoke --keep-key` a machine's daemons read on, and incidents name 
   await poll(() => factOf(first, service, 'peer_count')).toBe(4);
   await addEverywhere('before');
   const ids = [await factOf(revoked, 'ipfs', 'peer_id'), await factOf(revoked, service, 'peer_id')];
+  const only = await addFile(fleet.cluster, revoked, 'only', { min: 1, max: 1 });
+  await fleet.cli(first, 'pin', 'add', only, '--on', revoked, '--wait');
   // The next test needs this, and it takes three voters.
   await fleet.cli(second, 'safe-to-stop', '--reserve', '8m', '--wait', '1m');
   await fleet.cluster.signal(revoked, 'SIGKILL');
   await fleet.cluster.leader();
-  expect(oneLine(await fleet.cli(first, 'revoke', revoked, '--keep-key'))).toContain(rotate);
+  const said = oneLine(await fleet.cli(first, 'revoke', revoked, '--keep-key'));
+  expect(said).toMatch(RegExp(`no copy on a running node.*${rotate}`));
+  const lost = { severity: 'critical', text: expect.stringContaining('no complete copy') };
+  await poll(() => incidentsOn(first)).toContainEqual(expect.objectContaining(lost));
+  await fleet.cli(first, 'pin', 'rm', only);
   const cid = await addEverywhere('exposed');
   await poll(outsidePinset).toContain(cid);
   await poll(() => read(outside.kubo, cid)).toBe(files.get(cid));

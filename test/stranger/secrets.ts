@@ -37,7 +37,17 @@ export async function storeSecrets(cluster: Cluster, node: string): Promise<Secr
   const { cid = '' } = await cli('sync', folderOf('bait'), 'bait', '--wait');
   const named = await cli('sync', folderOf('named'), `${marker}-site`, '--wait');
   // `safe-to-stop` names a pin with a single copy.
-  const alone = ['--min', '1', '--max', '1', '--label', `${marker}=${marker}`, '--wait'];
+  const alone = [
+    '--min',
+    '1',
+    '--max',
+    '1',
+    '--on',
+    node,
+    '--label',
+    `${marker}=${marker}`,
+    '--wait',
+  ];
   const pinned = await cli('add', folderOf(`${marker}-pin`), ...alone);
   await cli('share', `@${marker}-site`);
   await cli('api-token', 'create', '--name', marker, '--scope', 'read');

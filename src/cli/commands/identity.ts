@@ -9,7 +9,7 @@ import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
 import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';
-import { keepKeyFlags, keepKeyOf, shutOutText } from '../shut-out-text.ts';
+import { keepKeyFlags, keepKeyOf, lossText, shutOutText } from '../shut-out-text.ts';
 import { firstOf, tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 
@@ -134,9 +134,10 @@ export function addIdentityCommands(program: Command, act: Act): void {
         const { client, args, options, print } = context;
         const [name = ''] = args;
         const body = { reason: options.reason as string | undefined, keepKey: keepKeyOf(context) };
+        const lost = await lossText(context, name);
         const done = await client.revokeMember({ name, body });
         const removed = `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`;
-        print(done, () => removed + wrapText(shutOutText(done)));
+        print(done, () => removed + wrapText(lost + shutOutText(done)));
       }),
     );
 }

@@ -22,7 +22,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
-import { keepKeyFlags, keepKeyOf, shutOutText } from '../shut-out-text.ts';
+import { keepKeyFlags, keepKeyOf, lossText, shutOutText } from '../shut-out-text.ts';
 import { tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 
@@ -244,19 +244,13 @@ async function safeToStop({ client: agents, options, print, json }: Context): Pr
 async function forget(context: Context): Promise<void> {
   const { client, args, options, print } = context;
   const [name = ''] = args;
-  // The count only adds a warning, and an agent of release 0.1.0 does not have the route.
-  const loss = await client.whatIf({ lose: [name] }).catch(() => null);
+  const lost = await lossText(context, name);
   const done = await client.forgetMember({
     name,
     owner: userAtHost(),
     force: options.force === true,
     keepKey: keepKeyOf(context),
   });
-  const lost = loss?.pinsLost
-    ? `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
-      `folder of ${name}: \`${programText()} pin ls --state under-replicated\` lists such pins, ` +
-      'and "Rejoin with a new key" in docs/recovery.md brings their blocks back.\n'
-    : '';
   const more =
     'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
     `also, on a master: \`${programText()} revoke ${done.peerId}\``;

@@ -181,7 +181,7 @@ export function pinsShort(situation: Situation): Incident[] {
   const isRestart =
     situation.members.some(restartsKubo) ||
     replication.unknown?.some((one) => isPlanned(situation, one));
-  if (isRestart && (forMs ?? 0) < restartShortMs) return [];
+  if (isRestart && withoutCopy === 0 && (forMs ?? 0) < restartShortMs) return [];
   const isCopying = replication.fetching > 0 && tooFewNodes === 0 && withoutCopy === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
   const advice =

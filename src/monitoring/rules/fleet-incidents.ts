@@ -80,7 +80,9 @@ function keysKnown(situation: FleetSituation): Incident[] {
   if (shutOut.length === 0 || nodes.length === 0) return [];
   const text =
     `Daemons on ${some(nodes)} still use the previous keys, so a removed machine that has those ` +
-    'can read from them. They restart in turn; `bellwether daemon ls --all` shows which are left.';
+    'can read from them. They restart in turn, and may wait 10 minutes for a member that is ' +
+    'down. `bellwether daemon ls --all` shows which are left, and ' +
+    '`bellwether daemon restart TYPE --node NAME` restarts one at once.';
   return incident(text, nodes);
 }
 

@@ -83,6 +83,8 @@ export function isWithoutCopy({ pin, copies, strays }: PinCopies, wallMs: Ms): b
   const isLacking = ({ state }: Copy): boolean =>
     state.type === 'incomplete' && (!isNew || state.status.attempts > 0);
   if (pin.bytes === null || strays.length > 0) return false;
+  // Where its rule leaves no other node, nobody is asked to fetch it, so no fetch fails.
+  if (copies.length > 0 && copies.every(({ node }) => node === null)) return true;
   return copies.some(isLacking) && !copies.some(mayBeWhole);
 }
 

@@ -120,6 +120,7 @@ export function namesSuite(cluster: Cluster, gatewayPortOf: (node: string) => nu
     await expect
       .poll(advice, deadline)
       .toContain('Rules name master-1, which the cluster does not');
+    expect(await advice()).not.toContain('no complete copy');
     expect((await cli('master-9', 'cat', pin)).out).toBe('for all');
 
     expect(readFileSync(sealed, 'latin1')).not.toMatch(/for all|notice/);
