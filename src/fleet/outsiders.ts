@@ -41,10 +41,7 @@ export interface OutsidersDeps {
   readonly nowMs: () => Ms;
 }
 
-export interface Exposure extends KeyHolders, KeyExposure {
-  /** The fingerprint of the network key that this node sends. */
-  readonly key: string;
-}
+export type Exposure = KeyHolders & KeyExposure;
 
 export interface Outsiders {
   /** null before this node has joined. */

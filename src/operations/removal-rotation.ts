@@ -21,6 +21,8 @@ export const removalOwner = 'removal';
 const keptRows = defineRow(`${reservedPrefix}key-kept/`, z.object({}));
 
 export interface KeyExposure {
+  /** The fingerprint of the network key that this node sends. */
+  readonly key: string;
   /** The removed machines that have the present key, and could use it. */
   readonly due: readonly PeerId[];
   /** Those that were removed before that key was made. */
@@ -93,8 +95,10 @@ export function createRemovalRotation(
     if (deps.hasOlderKeys() && (await mayRetire()))
       await deps.keys.retire({ owner: removalOwner, force: false });
     if (!(await isRotationDue())) return;
-    // An earlier leader may have rotated, and this node not have taken that key yet.
+    // The log may have a newer key than the one that this node has taken so far.
     await deps.catchUp();
+    const { sending, next } = await deps.keys.show();
+    if (next !== null || sending !== deps.exposure()?.key) return;
     if (await isRotationDue()) await deps.keys.rotate(removalOwner);
   }
 
