@@ -20,8 +20,8 @@ export const showsOnlyFleet = ({ url, access }: Pick<Route, 'url' | 'access'>): 
 
 const hidden = '[hidden]';
 const nameWithPath = /(?<![\w.-])@[a-z0-9][a-z0-9-]*(?::\d+)?(?:\/[^\s`]*)?/g;
-/** CIDv1, inline CIDs, the keys of blocks, and IPNS names. */
-const cidV1 = /\b(?:ba[fg][a-z2-7]{40,}|bafkq[a-z2-7]+|b?(?:ciq|CIQ)\w{40,}|k51\w{40,})/g;
+/** Any hash in base32, as in CIDv1 and the keys of blocks; inline CIDs; and IPNS names. */
+const cidV1 = /[a-z2-7]{45,}|[A-Z2-7]{45,}|\bbafkq[a-z2-7]+|\bk51\w{40,}/g;
 /** An old kubo's peer id looks the same. */
 const cidV0 = /\bQm\w{44}/g;
 const ofPeers = /peer|address|^id$/i;
@@ -37,7 +37,7 @@ function revive(key: string, value: unknown): unknown {
 }
 
 /** Spares most answers the parsing. Each entry of a list of names has a CID. */
-const mayShowContent = /@|ba[fg][a-z2-7]{4}|ciq|CIQ|k51|Qm/;
+const mayShowContent = /@|bafkq|k51|Qm|\b(?:[a-z2-7]{45}|[A-Z2-7]{45})/;
 
 /** The JSON text without names and CIDs. */
 export const withoutContent = (json: string): string =>

@@ -42,6 +42,7 @@ test.each([
   [{ text: 'a write to @pay/2027.csv fails' }, { text: 'a write to @[hidden] fails' }],
   [{ text: `${v0} and ${v1}.` }, { text: '[hidden] and [hidden].' }],
   [{ stranded: [{ name: 'pay', cid: v1 }] }, { stranded: [{ name: '[hidden]', cid: '[hidden]' }] }],
+  [{ text: `block BCIQ${'D'.repeat(52)} is bad` }, { text: 'block [hidden] is bad' }],
   [{ peer_id: v0, owner: 'ann@host' }, null],
 ])('%j is shown as %j', (answer, shown) => {
   expect(JSON.parse(withoutContent(JSON.stringify(answer)))).toEqual(shown ?? answer);
