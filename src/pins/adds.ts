@@ -135,10 +135,10 @@ export async function addContent(deps: PinDeps, content: Content, upload: Upload
     const asked = { key: idempotencyKey, attempt };
     const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
     const dated = await dateAgain(deps, present(planned[0], 'the first plan').holds, givenName);
-    const commandsOf = ({ cid, commands }: StoredRoot, at: number): SimpleCommand[] => [
+    const commandsOf = ({ cid, commands, noIndex }: StoredRoot, at: number): SimpleCommand[] => [
       ...pinCommands(present(planned[at], 'the plan of a root'), at === 0 ? givenName : undefined),
       ...commands,
-      ...(isIndexed ? [requestIndexing(cid)] : []),
+      ...(isIndexed && !noIndex ? [requestIndexing(cid)] : []),
     ];
     const formerName = planned[0]?.holds.pin?.name;
     const renamedFrom = formerName && (name ?? formerName) !== formerName ? formerName : undefined;

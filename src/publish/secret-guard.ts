@@ -1,5 +1,6 @@
 /** Refuses to make stored content public if it looks secret. Every door but S3 leads here. */
 import { basename } from 'node:path/posix';
+import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -12,8 +13,9 @@ import { within } from '../system/deadline.ts';
 import { createSemaphore } from '../system/semaphore.ts';
 import { type Examined, scannedBytes, secretIn, suspectsAmong, suspectsText } from './secrets.ts';
 
-/** At most this many small files are read. Keys and tokens are small. */
-const readsMax = 2000;
+/** The beginnings of at most this many files are read. Keys and tokens are mostly small. */
+const smallReadsMax = 2000;
+const largeReadsMax = 100;
 const readsAtOnce = 8;
 /** With more differences, one listing of the whole tree costs less than one of each. */
 const listingsMax = 100;
@@ -39,6 +41,8 @@ interface Examination {
   /** The root's own entry has the empty path. */
   readonly entries: readonly Examined[];
   readonly unread: number;
+  /** False if a file could not be read, so that another try may find more. */
+  readonly isWhole: boolean;
 }
 
 /** Content never changes, and a move is planned several times. */
@@ -75,22 +79,29 @@ async function listingOf({ reads }: Deps, cid: CidText, paths: string[]): Promis
   return all.flat();
 }
 
+async function headOf({ reads }: Deps, root: CidText, { cid, path, bytes }: Listing) {
+  const place = [cid ?? root, cid ? '' : path] as const;
+  if (bytes <= scannedBytes) return (await reads.peek(...place, patience))?.content;
+  return buffer(reads.cat(...place, { ...patience, span: { offset: 0, length: scannedBytes } }));
+}
+
 async function examine(deps: Deps, { cid, base }: Publication): Promise<Examination> {
   // A base that can't be compared leaves all of the content to be checked.
   const paths = base === undefined ? [''] : await changedPaths(deps, base, cid).catch(() => ['']);
   const listing = await listingOf(deps, cid, paths);
-  const small = listing.filter(
-    ({ type, bytes, symlink }) => type === 'file' && !symlink && bytes <= scannedBytes,
-  );
+  const files = listing.filter(({ type, symlink }) => type === 'file' && !symlink);
+  const small = files.filter(({ bytes }) => bytes <= scannedBytes).slice(0, smallReadsMax);
+  const large = files.filter(({ bytes }) => bytes > scannedBytes).slice(0, largeReadsMax);
   const secrets = new Map<string, string | null>();
   const reading = createSemaphore(readsAtOnce);
-  async function read({ path, cid: own }: Listing): Promise<void> {
-    const peeked = await deps.reads.peek(own ?? cid, own ? '' : path, patience).catch(unlessAbsent);
-    if (peeked?.content) secrets.set(path, secretIn(peeked.content));
+  async function read(file: Listing): Promise<void> {
+    const head = await headOf(deps, cid, file).catch(unlessAbsent);
+    if (head) secrets.set(file.path, secretIn(head));
   }
-  await Promise.all(small.slice(0, readsMax).map((file) => reading.run(() => read(file))));
+  await Promise.all([...small, ...large].map((file) => reading.run(() => read(file))));
   const entries = listing.map(({ path, type }) => ({ path, type, secret: secrets.get(path) }));
-  return { entries, unread: small.length - secrets.size };
+  const isWhole = secrets.size === small.length + large.length;
+  return { entries, unread: files.length - secrets.size, isWhole };
 }
 
 function unlessAbsent(thrown: unknown): null {
@@ -116,14 +127,15 @@ export async function guardStored(
   if (allowed?.includes('*')) return [];
   const key = `${cid} ${base}`;
   const found = examinations.get(key) ?? (await examine(deps, publication).catch(unlessAbsent));
-  if (found?.unread === 0) examinations.set(key, found);
-  const entries = found?.entries.map((one) => ({ ...one, path: one.path || basename(top) })) ?? [];
+  if (found?.isWhole) examinations.set(key, found);
+  const entries =
+    found?.entries.map((one) => ({ ...one, path: one.path || basename(top) || cid })) ?? [];
   refuseSecrets([{ path: top, type: 'directory' }, ...entries], allowed);
   if (found === null) return [`${cid} can't be listed, so it is not checked for secrets`];
   const hidden = new Set(entries.flatMap(({ path }) => /^(.*?\/)??\.[^/]*/.exec(path)?.[0] ?? []));
   hidden.delete('.well-known');
   return [
-    found.unread > 0 && `${found.unread} of the small files are checked only by their names`,
+    found.unread > 0 && `${found.unread} of the files are checked only by their names`,
     hidden.size > 0 && `it includes hidden ${listOf([...hidden].slice(0, 20))}`,
   ].filter((note) => note !== false);
 }

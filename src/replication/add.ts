@@ -76,6 +76,8 @@ export interface StoredRoot extends AddedItem {
   readonly isNew: boolean;
   /** False if another member has stored it, and keeps it on a lease. */
   readonly isHere: boolean;
+  /** Whether this add or an earlier one has asked not to index it. */
+  readonly noIndex?: boolean;
   /** The root's metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
 }
@@ -177,8 +179,12 @@ export function createAdding(deps: AddingDeps): Adding {
   ): Promise<StoredRoot> {
     const isHere = relay === null;
     const { isNew, ...item } = stored;
-    const { name, keepsMetadata, noIndex } = options;
+    const { name, keepsMetadata } = options;
     const { bytes, blocks } = item;
+    // New content is spared the read. If it has a row after all, the catalog refuses the entry.
+    const isGuess = isNew && attempt === 1;
+    const there = isGuess ? null : await deps.metadataOf(item.cid);
+    const noIndex = options.noIndex === true || there?.noIndex === true;
     const metadata = metadataCommand({
       cid: item.cid,
       name: name ?? '',
@@ -193,22 +199,19 @@ export function createAdding(deps: AddingDeps): Adding {
       paths: pathsInRoot(seen),
       noIndex,
     });
-    // New content is spared the read. If it has a row after all, the catalog refuses the entry.
-    const isGuess = isNew && attempt === 1;
-    const there = isGuess ? null : await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
     const keepsRow =
-      isTheirs || (there !== null && (keepsMetadata || (name === undefined && !noIndex)));
+      isTheirs || (there !== null && (keepsMetadata || (name === undefined && !options.noIndex)));
     const commands: SimpleCommand[] = keepsRow
       ? []
       : [{ ...metadata, ...(isGuess && { expectedVersion: 0 }) }];
     // Known content probably has an allocation, or copies that the leader would rather keep.
     if (there !== null || !isNew || !mayAllocate)
-      return { ...item, isNew: false, isHere, commands };
+      return { ...item, isNew: false, isHere, noIndex, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
-    return { ...item, isNew: isGuess, isHere, commands };
+    return { ...item, isNew: isGuess, isHere, noIndex, commands };
   }
 
   /** Commits the pins of stored roots. `tookMs` is how long the storing took. */

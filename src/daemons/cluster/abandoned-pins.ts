@@ -39,7 +39,7 @@ export function createAbandonWatch(kubo: () => Endpoint | null) {
   let suspects: string[] = [];
   return async (pinning: readonly string[]): Promise<Problem[]> => {
     const endpoint = kubo();
-    const left = [...watched.difference(new Set(pinning))];
+    const left = [...watched].filter((cid) => !pinning.includes(cid));
     const mayHang = left.length > 0 && endpoint !== null && socketOf(endpoint.url) !== null;
     const running = mayHang ? await pinningIn(endpoint) : new Set();
     // kubo takes a moment to end a call that was cancelled.

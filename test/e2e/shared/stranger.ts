@@ -34,7 +34,8 @@ test('no door puts what looks secret into a public name, or makes it public', as
   await ask('PUT /v1/names/door/files/.git/config', 'x', 409);
   await ask('PUT /v1/names/door/files/notes.txt', key, 409);
   const cid = await add('name=notes', key);
-  await ask(`PUT /v1/public/${cid}`, undefined, 409);
+  for (const one of [cid, await add('name=large', key + 'x'.repeat(30_000))])
+    await ask(`PUT /v1/public/${one}`, undefined, 409);
   await ask('POST /v1/shares', { path: cid, ttlSeconds: 600 }, 409);
   await ask(
     'POST /v1/names/door/files',
@@ -69,9 +70,11 @@ test('a public pin is shown beside its name and ends with it, and no share keeps
   expect(await visits()).toEqual([404, 404]);
 });
 
-test('no text of a file that is not to be indexed is in the catalog', async () => {
-  const cid = await add('name=unindexed&index=false', `an unindexed ${marker}`);
-  expect((await ask(`GET /v1/index/content_metadata/${cid}`)).text).not.toContain(marker);
+test('no text of a file that is not to be indexed is in the catalog, also after another add', async () => {
+  for (const query of ['name=unindexed&index=false', 'name=again']) {
+    const cid = await add(query, `an unindexed ${marker}`);
+    expect((await ask(`GET /v1/index/content_metadata/${cid}`)).text).not.toContain(marker);
+  }
 });
 
 test("a page's link ends with the token that opened it", async () => {
