@@ -125,9 +125,10 @@ function App(): VNode {
   const title = [...pages.keys()].find((name) => name.toLowerCase() === page) ?? 'Overview';
   const Page = pages.get(title) ?? Overview;
   // Whether an agent shows these pages without a token depends on its `readToken`.
-  const mayBeClosed = pagesBehindToken.includes(title) && storedToken() === null;
+  const mayBeClosed = pagesBehindToken.includes(title);
   const door = useLive(status && mayBeClosed ? 'v1/settings' : null, 60_000);
   const refusal = [live.error, door.error].find((error) => error?.status === 401);
+  const mayShow = !refusal && (!mayBeClosed || storedToken() !== null || door.data !== null);
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
   const { view, name, cid, pin, path, after, offset } = params;
@@ -189,7 +190,7 @@ function App(): VNode {
         ) : (
           <Notices live={live} route={{ title, params }} />
         )}
-        {status && !refusal && (!mayBeClosed || door.data) && (
+        {status && mayShow && (
           <Current live={live}>
             <Page status={status} alerts={alerts} params={params} />
           </Current>
