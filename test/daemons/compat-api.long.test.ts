@@ -36,11 +36,11 @@ async function freePort(): Promise<number> {
 
 beforeAll(async () => {
   process.env.BELLWETHER_DAEMONS_DIR = dirname(daemonBinary('ipfs'));
-  const [rpc, gateway, swarm] = [await freePort(), await freePort(), await freePort()];
+  const swarm = await freePort();
   const daemons = {
     checkMs: 500,
     unresponsiveMs: 60_000,
-    ipfs: { mode: 'managed', network: 'local', ports: { rpc, gateway, swarm } },
+    ipfs: { mode: 'managed', network: 'local', ports: { swarm } },
     lotus: { mode: 'managed', binary: join(tmpdir(), 'no-lotus-here') },
   };
   cluster = await createCluster({ names: [name], daemons });

@@ -32,12 +32,12 @@ const expectFailed = (pattern: RegExp) => {
 };
 
 beforeAll(async () => {
-  const [rpc, gateway, swarm] = await freePorts(3);
+  const [swarm] = await freePorts(1);
   const ipfs = {
     mode: 'managed',
     network: 'local',
     binary: daemonBinary('ipfs'),
-    ports: { rpc, gateway, swarm },
+    ports: { swarm },
   };
   const timing = { holdMs: 1000, takeoverCooldownMs: 1000 };
   cluster = await createCluster({
@@ -59,6 +59,7 @@ beforeAll(async () => {
   writeFileSync(join(notes, 'moon.md'), `# Moon\n\nIt has craters. \`${markup}\``);
   await cli('add', notes, '--name', markup, '--wait');
   await page.goto(cluster.node(here).url);
+  await sees('This needs a token');
 });
 
 afterEach(async () => {
@@ -84,24 +85,25 @@ test('the files are small, and come with a strict policy', async () => {
   );
   const bodies = await Promise.all(answers.map((answer) => answer.bytes()));
   expect(gzipSync(Buffer.concat(bodies)).length).toBeLessThan(250_000);
+  expectFailed(/status of 401/);
 });
 
 test('Files shows names as text, asks for the token, and uploads, changes, downloads and removes', async () => {
   await open('Files');
-  await page.getByRole('link', { name: markup, exact: true }).waitFor();
-  expect(await page.locator('main img').count()).toBe(0);
-  await page
-    .locator('input[type=file][multiple]')
-    .setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') });
   await page.getByLabel('Token', { exact: true }).fill('wrong');
-  await confirm('Continue');
-  await sees('The token was refused');
+  await page.keyboard.press('Enter');
+  await sees('That token was refused');
   await checkLooks(page, 'token');
   expectFailed(/status of 401/);
   const tokenFor = async (scope: string) =>
     (await cli('api-token', 'create', '--scope', scope)).out.trim();
   await page.getByLabel('Token', { exact: true }).fill(await tokenFor('read'));
-  await confirm('Continue');
+  await page.keyboard.press('Enter');
+  await page.getByRole('link', { name: markup, exact: true }).waitFor();
+  expect(await page.locator('main img').count()).toBe(0);
+  await page
+    .locator('input[type=file][multiple]')
+    .setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') });
   await sees('has the scope read, and this needs write');
   expectFailed(/status of 403/);
   await page.getByLabel('Token', { exact: true }).fill(await tokenFor('admin'));

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { getJson } from '../e2e/ask.ts';
+import { basic, credentialsIn, fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';
 import { daemonsFolder } from './binaries.ts';
 
@@ -64,8 +65,9 @@ test.each(['embedded', 'ipfs-cluster'])('its files stay with the engine %s', asy
     .flat()
     .filter(({ type }) => type === service);
   const ask = async (type: string, path: string, method: string): Promise<string> => {
-    const url = ofHeir.find((daemon) => daemon.type === type)?.url;
-    const answer = await fetch(`${url}/${path}`, { method }).catch(() => null);
+    const { url, folder } = ofHeir.find((daemon) => daemon.type === type) ?? expect.unreachable();
+    const headers = { authorization: basic(credentialsIn(folder ?? '')) ?? '' };
+    const answer = await fetchAsOwner(`${url}/${path}`, { method, headers }).catch(() => null);
     return answer?.ok ? answer.text() : '';
   };
 

@@ -4,7 +4,7 @@ import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
 import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
 import { runExecutable } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
-import { fetchAsOwner } from '../e2e/owner.ts';
+import { ctlFlagsOf, fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { addFile } from './add-file.ts';
@@ -21,8 +21,7 @@ const v1 = (cid: string): string => cidText(parseCid(cid, 'cid'));
 
 /** The states that `ipfs-cluster-ctl status` shows for a CID, sorted. */
 async function ctlStates(url: string, cid: string): Promise<string[]> {
-  const host = `/ip4/127.0.0.1/tcp/${new URL(url).port}`;
-  const args = ['--host', host, '--enc', 'json', 'status', cid];
+  const args = [...ctlFlagsOf(url), '--enc', 'json', 'status', cid];
   const text = await runExecutable(daemonBinary('ipfs-cluster-ctl'), args, { timeoutMs: 20_000 });
   const peers: Record<string, { status: string }> = JSON.parse(text).peer_map;
   return Object.values(peers)

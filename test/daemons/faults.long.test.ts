@@ -110,6 +110,7 @@ beforeAll(async () => {
     ipfs: { mode: 'external', url: proxies.ipfs.url },
     ipfs_cluster_service: {
       mode: 'managed',
+      auth: 'none',
       autoHeal: false,
       ports: { api, proxy, cluster: swarm, pinning },
       settings: { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${real}` },

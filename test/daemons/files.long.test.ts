@@ -84,6 +84,8 @@ test('previews show hostile files, which run nothing and request nothing', async
   page.on('response', (answer) => answer.url().includes('probe') && escapes.push(answer.url()));
   page.on('console', (message) => message.text() === 'ran' && escapes.push('a script'));
   await page.goto(`${url}/#/files`);
+  await page.getByLabel('Token', { exact: true }).fill(cluster.token('master-1'));
+  await page.keyboard.press('Enter');
   await follow('size');
   await expect
     .poll(() => page.locator('tbody .file-name').allTextContents(), { timeout: 30_000 })
@@ -164,8 +166,6 @@ test('a large folder comes in sorted pages, and selected pins are removed', asyn
   await page.getByLabel('Select stuff').uncheck();
   await page.getByRole('button', { name: 'Remove 1' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
-  await page.getByLabel('Token', { exact: true }).fill(cluster.token('master-1'));
-  await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: /^1 item,/ }).waitFor();
 });
 

@@ -154,7 +154,6 @@ const browser = await chromium.launch({ executablePath });
 const page = await browser.newPage();
 await page.goto(`${url}/#/nodes`);
 const row = page.getByRole('row', { name: /^w1/ });
-await row.getByText(/\d [MGT]B/).waitFor();
 await row.getByRole('link', { name: 'kubo: stopped' }).click();
 await page.getByRole('button', { name: 'Start', exact: true }).click();
 await page.getByLabel('Token', { exact: true }).fill(admin);
@@ -167,6 +166,8 @@ await until(
     (await page.getByLabel('Log of').inputValue()).includes('Daemon is ready') ? true : null,
   { deadlineMs: 30_000 },
 );
+await page.goto(`${url}/#/nodes`);
+await row.getByText(/\d [MGT]B/).waitFor();
 await page.getByLabel('Machine').selectOption('old');
 await page.getByText('old runs a release before 0.3').waitFor();
 

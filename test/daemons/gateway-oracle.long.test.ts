@@ -178,7 +178,10 @@ async function compare(port: number, target: string, headers: Headers = {}, meth
     wanted = await answerOf(kuboPort, { ...asked, headers: plain });
   }
   const what = `${method} ${target} ${JSON.stringify(headers)}`;
-  expect.soft(await answerOf(port, asked), what).toEqual(wanted);
+  const token = asked.isLenient && { authorization: `Bearer ${cluster.token('master-1')}` };
+  expect
+    .soft(await answerOf(port, { ...asked, headers: { ...headers, ...token } }), what)
+    .toEqual(wanted);
 }
 
 test('the public gateway answers paths as kubo does', async () => {

@@ -96,7 +96,7 @@ beforeAll(async () => {
   const fake = readFileSync(new URL('../e2e/fakes/ipfs.txt', import.meta.url), 'utf8');
   writeFileSync(binary, `#!${nodeBinary()}\n${fake}`, { mode: 0o755 });
   const folder = join(cluster.dir, 'repo');
-  const ipfs = { mode: 'managed', binary, folder, ports: { rpc, gateway, swarm } };
+  const ipfs = { mode: 'managed', binary, folder, auth: 'none', ports: { rpc, gateway, swarm } };
   const config = { daemons: { ipfs, coolDownMs: 1000 }, content: { engine: 'embedded' } };
   writeFileSync(join(cluster.dir, 'worker-1.yaml'), JSON.stringify(config));
   cluster.startAll();
@@ -164,9 +164,9 @@ test('a dead node is an incident, and its copies are repaired after the grace ti
     .toMatchObject({
       underReplicated: 0,
     });
-  expect(
-    (await cli('events', '-n', '200', '--url', cluster.node(await cluster.leader()).url)).out,
-  ).toContain('More copies of "report.txt" are made');
+  expect((await cli('events', '-n', '200', '--node', await cluster.leader())).out).toContain(
+    'More copies of "report.txt" are made',
+  );
   expect((await runProposed(text)).exit).toBe(0);
   await expect.poll(async () => (await status())?.incidents, { timeout: 60_000 }).toEqual([]);
 });

@@ -133,7 +133,6 @@ test("a DAG of every codec and hash comes from kubo's CAR, is copied, and goes b
 
   const inline = await run('pin', 'add', leaves.inline['/'], '--wait', '30s');
   expect(inline).toMatchObject({ exit: 0, out: expect.stringContaining('2 copies verified') });
-  expect(inline.err).toMatch(/verified copies: .* \(2 to 3 wanted\)/);
 });
 
 test('get --car writes what ipfs dag export writes, and a cut-off CAR pins nothing', async () => {

@@ -92,6 +92,7 @@ test('a kubo without peers resolves a name and reads it, after a rotation, a fai
   await cli('master-9', 'restore', backup, '--name', 'master-9');
   cluster.start('master-9');
   await cluster.leader();
+  await cli('master-9', 'suspended', '--resume', '@site');
   await cli('master-9', 'name', 'import', 'site', keyFile);
   expect([await resolved(), (await sequence()) > lost]).toEqual([first, true]);
 });

@@ -30,6 +30,7 @@ beforeAll(async () => {
     ipfs: {
       mode: 'managed',
       network: 'local',
+      auth: 'none',
       storageMax: 1_000_000_000,
       ports: { rpc: foreignPort, gateway: 48_080, swarm: 44_001 },
       limits: { memoryBytes: 3_000_000_000, files: 4096, cpus: 1 },

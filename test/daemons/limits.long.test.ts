@@ -17,7 +17,13 @@ const sockets: Socket[] = [];
 async function start(limits: object): Promise<DaemonCluster> {
   const [rpc, gateway, swarm] = await freePorts(3);
   const cluster = await createDaemonCluster([name], {
-    ipfs: { mode: 'managed', network: 'local', ports: { rpc, gateway, swarm }, limits },
+    ipfs: {
+      mode: 'managed',
+      network: 'local',
+      auth: 'none',
+      ports: { rpc, gateway, swarm },
+      limits,
+    },
   });
   cluster.start(name);
   return cluster;

@@ -69,7 +69,7 @@ test('under the older leader, all members get their turn although a pin has one 
 });
 
 test('a member that is forgotten while it runs stops its daemons', async () => {
-  await fleet.cli(third, 'forget', second, '--force');
+  await fleet.cli(third, 'forget', second, '--force', '--keep-key');
   await poll(() => textsOn(second)).toEqual([expect.stringContaining('master-2 was removed')]);
   await poll(async () => [(await pidsOf('ipfs'))[1], (await pidsOf(service))[1]]).toEqual([
     null,

@@ -33,6 +33,7 @@ async function startWith(more: Readonly<Record<string, unknown>> = {}): Promise<
       mode: 'managed',
       binary: join(fakes, 'ipfs'),
       folder: home,
+      auth: 'none',
       ports: { rpc: 35_001, gateway: 38_080, swarm: 34_001 },
       ...more,
     },

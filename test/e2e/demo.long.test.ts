@@ -218,8 +218,9 @@ test('all five killed at once come back as the same cluster with the same pins a
   expect((await page(again, 'leecher-1')).cluster.id).toBe(cluster.id);
   expect(again.pins.map(({ cid }) => cid).sort()).toEqual(up.pins.map(({ cid }) => cid).sort());
   await until('the entry is on the leecher', async () => {
-    const entry = await fetch(`${urlOf(again, 'leecher-1')}/v1/index/knowledge_graph/kept`);
-    return entry.status === 200;
+    const token = readFileSync(join(keep, 'leecher-1/http.token'), 'utf8').trim();
+    const url = `${urlOf(again, 'leecher-1')}/v1/index/knowledge_graph/kept`;
+    return (await fetch(url, { headers: { authorization: `Bearer ${token}` } })).ok;
   });
   const closed = once(again.child, 'exit');
   again.child.kill('SIGINT');

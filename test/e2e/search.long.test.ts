@@ -254,7 +254,11 @@ test('MCP gives the extracted text of documents, and takes arguments as models w
     const params = { name: 'members', arguments: null };
     const response = await fetch(`http://127.0.0.1:${mcp.port}/mcp/`, {
       method: 'POST',
-      headers: { accept, 'content-type': 'application/json' },
+      headers: {
+        accept,
+        authorization: `Bearer ${cluster.token('master-1')}`,
+        'content-type': 'application/json',
+      },
       body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params }),
     });
     expect(((await response.json()) as Json).result.structuredContent.members).toHaveLength(4);

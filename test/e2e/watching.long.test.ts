@@ -15,7 +15,7 @@ const cli = (...words: string[]) =>
 function start(...words: string[]): () => string {
   const child = execa(
     nodeBinary(),
-    [cluster.program, ...words, '--url', cluster.node('master-1').url],
+    [cluster.program, ...words, '--data', cluster.node('master-1').data],
     { reject: false },
   );
   let out = '';

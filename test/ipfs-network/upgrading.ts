@@ -14,6 +14,8 @@ import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 const names = ['master-1', 'master-2', 'worker-1'];
 /** kubo takes it for an address of the internet. Nothing leaves this namespace. */
 const host = '11.0.0.7';
+const publicPeer =
+  '/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN';
 
 interface Fleet {
   readonly engine: string;
@@ -140,6 +142,8 @@ export async function upgradeOwnKubos(dir: string): Promise<void> {
     const swarm = JSON.stringify([`/ip4/0.0.0.0/tcp/${kubo.swarm}`]);
     await kubo.ipfs('config', '--json', 'Addresses.Swarm', swarm);
     await kubo.ipfs('config', 'Routing.Type', 'dht');
+    // Release 0.7 tells a public kubo by this peer.
+    await kubo.ipfs('bootstrap', 'add', publicPeer);
     await kubo.restart();
     urls.set(name, kubo.url);
   }

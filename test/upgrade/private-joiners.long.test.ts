@@ -13,9 +13,9 @@ const everywhere = { min: 1, max: 100 };
 
 /** It says nothing about its network, and listens only on loopback. */
 async function defaultKubo(): Promise<object> {
-  const [rpc, gateway, swarm] = await freePorts(3);
+  const [swarm] = await freePorts(1);
   const settings = { 'Addresses.Swarm': [`/ip4/127.0.0.1/tcp/${swarm}`] };
-  return { ports: { rpc, gateway, swarm }, settings };
+  return { ports: { swarm }, settings };
 }
 
 test('a new master and a new follower get their copies in a fleet of 0.7', async () => {

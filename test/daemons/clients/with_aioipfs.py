@@ -10,7 +10,10 @@ port, token = sys.argv[1:]
 
 
 def client_with(secret):
-    return aioipfs.AsyncIPFS(host="127.0.0.1", port=int(port), auth=aioipfs.BasicAuth("me", secret))
+    # With its option `auth`, the calls `get` and `block.put` send no credentials.
+    client = aioipfs.AsyncIPFS(host="127.0.0.1", port=int(port))
+    client.session.headers["Authorization"] = f"Bearer {secret}"
+    return client
 
 
 async def step(name, call, shown=lambda result: result):
