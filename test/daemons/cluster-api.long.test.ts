@@ -180,7 +180,13 @@ test.each<[string, Script, number]>([
 });
 
 async function answerOf(port: number, path: string, init: RequestInit = {}) {
-  const answer = await fetchAsOwner(`http://127.0.0.1:${port}${path}`, { method: 'POST', ...init });
+  const { token } = servers.find(({ rest, rpc, kubo }) => [rest, rpc, kubo].includes(port)) ?? {};
+  const headers = { authorization: `Bearer ${token}`, ...init.headers };
+  const answer = await fetch(`http://127.0.0.1:${port}${path}`, {
+    method: 'POST',
+    ...init,
+    headers,
+  });
   const origin = answer.headers.get('access-control-allow-origin');
   return { status: answer.status, origin, text: await answer.text() };
 }

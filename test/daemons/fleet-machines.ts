@@ -166,10 +166,10 @@ await until(
     (await page.getByLabel('Log of').inputValue()).includes('Daemon is ready') ? true : null,
   { deadlineMs: 30_000 },
 );
-await page.goto(`${url}/#/nodes`);
-await row.getByText(/\d [MGT]B/).waitFor();
 await page.getByLabel('Machine').selectOption('old');
 await page.getByText('old runs a release before 0.3').waitFor();
+await page.goto(`${url}/#/nodes`);
+await row.getByText(/\d [MGT]B/).waitFor();
 
 // Under another name for this machine, the address of w1 is another origin, and still leads to m1.
 await page.goto('http://localhost:9099/#/nodes?name=w1');
