@@ -58,7 +58,7 @@ async function expectEverywhere(text: string, node: string): Promise<void> {
 
 /** Checks every page in this state of the cluster, with `node` on those that show one. */
 async function checkAllPages(title: string, node = 'worker-1'): Promise<void> {
-  const [{ cid }] = JSON.parse((await cli('pin', 'ls', '--json')).out);
+  const [{ cid }] = JSON.parse((await cli('pin', 'ls', '--stale', '--json')).out);
   const plain = 'overview nodes files daemons alerts events cluster settings'.split(' ');
   const places = {
     ...Object.fromEntries(plain.map((name) => [name, name])),

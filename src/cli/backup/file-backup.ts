@@ -310,8 +310,8 @@ function suspendedText({ suspended }: Restored): string {
     plural(some.length, words[kind]),
   );
   return (
-    `SUSPENDED, in case they were withdrawn after the backup: ${counts.join(', ')}. Once the agent ` +
-    `runs, \`${programText()} suspended\` lists them, and resumes them with --resume or ` +
+    `SUSPENDED, in case they were withdrawn after the backup: ${counts.join(', ')}. Once the ` +
+    `agent runs, \`${programText()} suspended\` lists them, and resumes them with --resume or ` +
     '--resume-all.\n'
   );
 }
