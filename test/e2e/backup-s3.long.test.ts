@@ -74,7 +74,8 @@ test.for([
 ])('$name takes two generations, and restores the second', async ({ start, node }, context) => {
   const server = await start(newFolder(), context);
   Object.assign(env, server.env);
-  const target = 's3://backups/a b/grün+1';
+  // The cluster would take a path that the other server has had for a lost target.
+  const target = `s3://backups/${node}/a b/grün+1`;
   const backUp = (...flags: string[]) => json<Made>('master-1', 'backup', '--to', target, ...flags);
   const first = await backUp();
   expect((await backUp()).sentBlocks).toBe(0);

@@ -112,7 +112,8 @@ test('a voter that was copied votes on neither machine, and the others go on', a
     expect(alarmsOf(page, 'worker-2')).toEqual(['identity-clash']);
   }
   for (const at of [url, copy.url]) {
-    const told = await getJson<{ events: { type: string }[] }>(`${at}/v1/events?limit=1000`);
+    const how = { token: cluster.token('worker-2') };
+    const told = await getJson<{ events: { type: string }[] }>(`${at}/v1/events?limit=1000`, how);
     expect(told?.events.map(({ type }) => type)).toContain('identity-clash');
     const metrics = await (await fetch(`${at}/metrics`)).text();
     expect(metrics).toMatch(/^bellwether_identity_clashes 1$/m);

@@ -274,12 +274,14 @@ test('an import says how many rows have no usable vector', async () => {
   for (const at of values.keys()) await cli('master-1', 'index', 'rm', 'embeddings', `e${at}`);
 });
 
-test('without the token MCP only reads, other sites are refused, and a leecher has no MCP port', async () => {
-  const client = await mcpClient('http', null);
+test('MCP needs a token, and only reads with a read token; other sites are refused, and a leecher has no MCP port', async () => {
+  await expect(mcpClient('http', null)).rejects.toThrow('401');
+  const { token } = await call('master-1', '/v1/api-tokens', { scope: 'read' });
+  const client = await mcpClient('http', token);
   expect((await client.callTool({ name: 'status' })).isError).toBeFalsy();
   expect(await client.callTool({ name: 'unpin', arguments: { cid } })).toMatchObject({
     isError: true,
-    content: [{ text: expect.stringContaining('no token') }],
+    content: [{ text: expect.stringContaining('scope read') }],
   });
   const { mcp } = await call('master-1', '/status');
   const foreign = { method: 'POST', headers: { origin: 'http://other.example' } };
@@ -331,13 +333,10 @@ test('killing the leader and then the indexing node ends with every file indexed
     { deadlineMs: 120_000 },
   );
   await restart(working);
-  // The rebuild also covers the diary.
-  await untilIndexing(
-    'all files',
-    ({ pending, indexed }) => pending === 0 && indexed === count + 1,
-  );
-  expect(await derivedKeys('content_metadata', 'text/')).toHaveLength(count + 1);
-  expect(await derivedKeys('embeddings', '')).toHaveLength(count + 1);
+  // The rebuild leaves out the diary, which is not to be indexed.
+  await untilIndexing('all files', ({ pending, indexed }) => pending === 0 && indexed === count);
+  expect(await derivedKeys('content_metadata', 'text/')).toHaveLength(count);
+  expect(await derivedKeys('embeddings', '')).toHaveLength(count);
   expect((await search('word599&mode=text', working)).hits).toMatchObject([{ path: '599.txt' }]);
 });
 

@@ -121,7 +121,7 @@ test.each([
   ['why a-m', `why ${name}`],
   ['cat man', 'cat many'],
   ['token create --role wo', 'token create --role worker'],
-  ['pin ls --sta', 'pin ls --state'],
+  ['pin ls --stat', 'pin ls --state'],
 ])('Tab completes %s', async (typed, whole) => {
   await run('declare -F __bellwether_complete || source <(bellwether completion bash)');
   type('user', `bellwether ${typed}`, 'Tab');

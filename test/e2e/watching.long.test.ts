@@ -88,6 +88,6 @@ test('bash completes commands and options', async () => {
     (await execa('bash', ['-c', script, '-', 'bellwether', ...words], { env })).stdout;
   expect([await complete('sea'), await complete('pin', 'ls', '--sta')]).toEqual([
     'search',
-    '--state',
+    '--state --stale',
   ]);
 });

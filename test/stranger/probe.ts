@@ -30,6 +30,7 @@ const nobody = 65_534;
 /** An event stream never ends. */
 const streamMsMax = 2000;
 const answerMsMax = 30_000;
+const attemptsAtOnce = 8;
 const agent = new Agent({ keepAlive: true });
 
 function ask(listener: Listener, attempt: Attempt): Promise<Seen> {
@@ -58,7 +59,13 @@ function ask(listener: Listener, attempt: Attempt): Promise<Seen> {
 
 async function tryListener(listener: Listener, attempts: readonly Attempt[]): Promise<Seen[]> {
   const all = [await ask(listener, { method: 'GET', path: '/' })];
-  if (all[0]?.status !== 0) for (const attempt of attempts) all.push(await ask(listener, attempt));
+  if (all[0]?.status === 0) return all;
+  // A daemon that lets the stranger in may wait for content, so several attempts run at once.
+  const rest = attempts.values();
+  async function work(): Promise<void> {
+    for (const attempt of rest) all.push(await ask(listener, attempt));
+  }
+  await Promise.all(Array.from({ length: attemptsAtOnce }, work));
   return all;
 }
 
