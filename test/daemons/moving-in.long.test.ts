@@ -419,7 +419,8 @@ test('with the engine ipfs-cluster both sides have one pinset', async () => {
   const site = await startSite(['master-1', 'master-2'], 'ipfs-cluster');
   const { add, cli, our, their, post } = site;
   const old = await add('replication=1&name=old&meta-team=web');
-  await post(`${cidOf(old)}?replication=2&meta-bellwether=pin`); // a twin of release 0.2.0
+  // A twin of release 0.2.0. The peer allocates it once it has every metric of the other one.
+  await poll(() => post(`${cidOf(old)}?replication=2&meta-bellwether=pin`)).toHaveLength(1);
   await site.settled();
   site.cluster.startAll();
   await poll(() => our(old)).toMatchObject({

@@ -17,7 +17,12 @@ export function jobsUnder(cluster: Cluster, lockName: string, wrapper: Wrapper =
   onTestFinished(() => {
     // The guard of a job that still runs leads its group, and the job ends with it.
     const last = runs().at(-1);
-    if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
+    try {
+      if (last && Date.now() - last.toMs < 2000) process.kill(-last.guard, 'SIGKILL');
+    } catch (thrown) {
+      // It has ended within those two seconds.
+      if ((thrown as NodeJS.ErrnoException).code !== 'ESRCH') throw thrown;
+    }
   });
   return { start, runs };
 }

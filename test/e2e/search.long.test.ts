@@ -299,9 +299,9 @@ test('removing a pin removes what was derived, once a pause has ended; own rows 
     'no files',
     ({ pending, indexed, failed, withoutText }) => pending + indexed + failed + withoutText === 0,
   );
-  // The edits of earlier tests leave their fence and tickets, which are derived from no pin.
+  // The edits of earlier tests leave their fence and tickets, and a token its row.
   const left = await derivedKeys('content_metadata', '');
-  expect(left.filter((key) => !/^\$bw\/edit(-fence$|\/)/.test(key))).toEqual([]);
+  expect(left.filter((key) => !/^\$bw\/(edit(-fence$|\/)|api-token\/)/.test(key))).toEqual([]);
   for (const type of ['embeddings', 'knowledge_graph'])
     expect(await derivedKeys(type, '')).toEqual([]);
   expect((await call('leecher-1', '/v1/index/embeddings')).entries).toHaveLength(2);
