@@ -244,7 +244,8 @@ async function* partsOf({ path, bytes: read }: Source): AsyncGenerator<Part> {
     const joined = Buffer.concat([rest, tail, chunk]);
     const end = Math.max(rest.length, joined.length - hashBytes);
     whole.update(joined.subarray(rest.length, end));
-    [rest, tail] = [joined.subarray(0, end), joined.subarray(end)];
+    rest = joined.subarray(0, end);
+    tail = joined.subarray(end);
     if (!begun && rest.length >= magic.length) {
       if (!rest.subarray(0, magic.length).equals(magic)) throw damaged('no backup header', 0);
       rest = rest.subarray(magic.length);
