@@ -2,8 +2,6 @@
 
 import type { EditPorts } from '../names/api.ts';
 import { createEditRpcCalls } from '../names/edit-rpc.ts';
-import { stateVersionOf } from '../wire/configuration.ts';
-import { isRecorded } from '../wire/features.ts';
 import type { Context } from './context.ts';
 import { started } from './parts.ts';
 import type { Services } from './services.ts';
@@ -22,7 +20,6 @@ export function editPortsOf({ clock, onFailure }: Context, services: Services): 
       appliedIndex: node.stores.catalog.appliedIndex,
       leader: () => node.leadership.view().leader,
       members: () => directory.configuration().members,
-      hasFeature: (feature) => isRecorded(stateVersionOf(directory.configuration()), feature),
       isSendLimited: (peer) => replication.sendLimit.appliesTo(peer),
       isReachable: (peer) => peer === self || health.of(peer).state === 'alive',
       isDraining: started(services.maintenance).maintenanceState.isDraining,

@@ -2,7 +2,6 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { forwardReads } from '../content/forward-reads.ts';
-import { passEdits } from '../names/edit-rpc.ts';
 import { createConfirm } from '../node/replica/confirmations.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
@@ -35,16 +34,11 @@ export function createFacade(context: Context, services: Services): Facade {
     whatIf: () => joined(services.whatIf),
     stores: copies,
     copiesDefault: config.replication,
-    features: {
-      has: async (feature) => joined(services.features).has(feature),
-      require: async (feature) => joined(services.features).require(feature),
-    },
     add: async (entries, how, plan) => copies().add(entries, how, plan),
     addCar: async (car, how, plan) => copies().addCar(car, how, plan),
     waitForCopies: async (wanted) => copies().waitForCopies(wanted),
     editPorts: () => editPortsOf(context, services),
     turnOf: (name) => present(context.state.turnOf, 'the operations on names')(name),
-    passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
     reads: forwardReads(() => joined(services.content).reads),
     pin: async (cid) => {
       const pin = await copies().pin(cid);
@@ -95,11 +89,6 @@ export function createFacade(context: Context, services: Services): Facade {
     member: (name) => joined(view).member(name),
     identity: () => ({
       ...joined(node).identity,
-      createToken: async (asked) => {
-        if ((asked.uses ?? 1) > 1 || asked.rank !== undefined)
-          await joined(services.features).require('token-terms');
-        return joined(node).identity.createToken(asked);
-      },
       retireAuthority: async (force) => {
         await access.tokens.signAnew(ownProposalTimeoutMs);
         return joined(node).identity.retireAuthority(force);

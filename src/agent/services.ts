@@ -3,11 +3,9 @@
  * A service reads one that starts before it with `started`, and any other with `current`.
  */
 
-import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { NodeContent } from '../content/api.ts';
-import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
 import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
 import { type AskDaemons, startDaemonRelay } from '../fleet/daemon-relay.ts';
 import { createDaemonServices, type DaemonServices } from '../fleet/daemon-services.ts';
@@ -113,7 +111,6 @@ export function createServices(context: Context): Services {
       node: () => node.current() ?? joined(node),
       tls: options.tls ?? null,
       s3Url: () => state.s3Url,
-      features: { require: async (feature) => joined(services.features).require(feature) },
     }),
     askDaemons: createService(() =>
       startDaemonRelay(started(node), services.daemons, services.access.audit, {
@@ -296,12 +293,11 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
   });
 }
 
-function featuresOf({ folder, onFailure }: Context, services: Services): FeatureGate {
+function featuresOf({ onFailure }: Context, services: Services): FeatureGate {
   const features = createFeatureGate({
     node: started(services.node),
     fallback: services.fallback,
     onSettled: services.announcer.now,
-    hasBlockRows: existsSync(rowFileOf(folder.contentDir)),
     onFailure,
   });
   features.start();
@@ -315,7 +311,6 @@ function contentOf(context: Context, services: Services): NodeContent {
     node,
     daemons: services.daemons,
     health: started(services.health),
-    features: started(services.features),
     report: engineEvents(node.refusalLog, context.event),
     onEngine: (event) => services.replication.current()?.onEngine(event),
     onProvider: services.announcer.now,
@@ -356,7 +351,6 @@ function searchOf(context: Context, services: Services): Search {
     reserveBytes: config.content.reserveBytes,
     health: started(services.health),
     content: { ...started(services.replication), ...started(services.content).reads },
-    features: started(services.features),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
   });
@@ -396,7 +390,6 @@ function locksOf(context: Context, services: Services): Locks {
   return startLocks({
     ...commonOf(context),
     node: started(services.node),
-    features: started(services.features),
     clusterWallMs,
     reachedWallMs,
     askRow: async (member, name) =>

@@ -27,7 +27,6 @@ export async function putHold(
   id: string,
   snapshot: BackupHold['snapshot'],
 ): Promise<Ms> {
-  await deps.features.require('backup-holds');
   return commit(proposerOf(deps, plainWrite), async () => {
     const others = (await allHolds(deps, latestRead())).filter((row) => row.id !== id);
     const untilMs = Math.round(deps.clusterWallMs() + backupHoldMs);

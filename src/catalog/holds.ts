@@ -2,8 +2,7 @@
  * Records who wants a pin besides a user. A CID that pinning requests, names, shares or stranded
  * states hold has one reserved row. It counts the holds, and has the version of the pin that the
  * first of them made. The pin goes with the last hold only at that version, so a pin that was made
- * or changed in any other way stays. Release 0.2.0 uses the same row for its requests and drops
- * fields that it does not know, so the names that have a hold are listed in a second row.
+ * or changed in any other way stays. The names that have a hold are listed in a second row.
  *
  * Each function returns commands for a batch. They fail if the count has changed since it was read.
  */

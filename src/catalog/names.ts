@@ -2,8 +2,8 @@
  * The reserved rows of names. `$bw/name/NAME` has a name's versions. `$bw/name-surplus/NAME` exists
  * while some of them are to go, now or by age, so the leader finds those names without reading all.
  * `$bw/name-alias/ALIAS` leads from a domain or an IPNS name to its name.
- * `$bw/name-domain/DOMAIN` leads from one of its further domains. Release 0.3 neither reads nor
- * removes those rows, so one counts only while the name's settings list the domain.
+ * `$bw/name-domain/DOMAIN` leads from one of its further domains. Release 0.3 has left such
+ * rows behind, so one counts only while the name's settings list the domain.
  * A version's number is the index of the entry that made it, and is never used twice.
  */
 import type { DatabaseSync } from 'node:sqlite';
@@ -273,7 +273,7 @@ export const isSite = (settings: NameSettings): boolean =>
 const staysKeyless = ({ bucketPolicy, ipns, listing }: NameSettings): boolean =>
   bucketPolicy?.madePublic === true && ipns === null && !listing;
 
-/** Whether the current version gets an IPNS record. Release 0.3 heeds only `public`. */
+/** Whether the current version gets an IPNS record. */
 export const wantsRecord = ({ versions, settings }: NameRecord): boolean =>
   (settings.public && !staysKeyless(settings)) || settings.published?.cid === versions[0].cid;
 

@@ -7,7 +7,7 @@ const prefix = prefixOf('pack');
 /** `isPackPin` in SQL. A query must spell it so to use the index below. */
 export const isPackPinSql = `name >= '${prefix}' AND name < '${prefix.slice(0, -1)}0'`;
 
-/** The index is outside the schema version, so that earlier releases still open the catalog. */
+/** The index is outside the schema version, so it needs no migration. */
 export const packPinIndex = `CREATE INDEX IF NOT EXISTS pins_of_packs ON pins (name, cid)
   WHERE ${isPackPinSql}`;
 

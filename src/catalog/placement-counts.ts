@@ -3,8 +3,8 @@
  * and how many of them belong to packs. A transaction sums its changes in memory and writes them
  * before it commits.
  *
- * The table is outside the schema version, so that earlier releases can still open the catalog.
- * They do not update it, so `meta` notes the digest of the state that was counted.
+ * The table is outside the schema version, and a catalog of an earlier release may lack it or
+ * have left it behind, so `meta` notes the digest of the state that was counted.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { isPackPin } from '../wire/pin-kind.ts';
@@ -14,7 +14,7 @@ import type { PinRow } from './schema.ts';
 
 type Key = Pick<PinRow, 'name' | 'peers' | 'copies_min' | 'copies_max' | 'labels'>;
 
-/** Release 0.2.0 has a table `placements`, and makes it anew if it is missing. */
+/** Release 0.2.0 had a table `placements`. */
 const definition = `DROP TABLE IF EXISTS placements; DELETE FROM meta WHERE key = 'placements';
   CREATE TABLE IF NOT EXISTS placement_counts (peers TEXT NOT NULL, copies_min INTEGER NOT NULL,
     copies_max INTEGER NOT NULL, rule TEXT NOT NULL, pins INTEGER NOT NULL, packs INTEGER NOT NULL,

@@ -63,7 +63,7 @@ export const pinsByLabel = defineQuery(
 /** A pin of a single block shares nothing with its successor. */
 const isVersionSql = `name <> '' AND blocks IS NOT 1 AND NOT (${isPackPinSql})`;
 
-/** The index is outside the schema version, so that earlier releases still open the catalog. */
+/** The index is outside the schema version, so it needs no migration. */
 export const versionIndex = `CREATE INDEX IF NOT EXISTS pins_by_name ON pins (name, created_index)
   WHERE ${isVersionSql}`;
 

@@ -2,7 +2,7 @@
  * The tables of the catalog. All replicas must agree on the state tables, which are in the digest
  * and in every dump. Derived tables (allocated, counters) follow from them, and a restore rebuilds
  * them. Rows are keyed without rowids, so that nothing depends on insertion order. `search_docs`
- * and `search_text` are unused; release 0.1.0 needs them to open the file.
+ * and `search_text` are unused, but part of the schema version.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { AgentError } from '../base/error.ts';

@@ -6,9 +6,7 @@ import { labelled, paint } from './terminal.ts';
 const labelWidth = 10;
 const colours = { critical: 'red', warning: 'yellow', info: 'dim' } as const;
 
-/** Agents before release 0.3.0 report no incidents, which does not mean that there are none. */
-export function incidentsText(incidents: Status['incidents'] | undefined): string {
-  if (incidents === undefined) return '';
+export function incidentsText(incidents: Status['incidents']): string {
   if (incidents.length === 0) return `${paint('green', 'No incidents.')}\n\n`;
   const lines = incidents.map(({ severity, text }) =>
     labelled(paint(colours[severity], severity.padEnd(labelWidth)), labelWidth, clean(text)),
@@ -19,5 +17,5 @@ export function incidentsText(incidents: Status['incidents'] | undefined): strin
 /** The incident that says why the agent takes no changes; null if it has none, or is silent. */
 export async function degradedText(client: Client): Promise<string | null> {
   const page = await client.getStatus().catch(() => null);
-  return page?.incidents?.find(({ code }) => code === page.degradedReason)?.text ?? null;
+  return page?.incidents.find(({ code }) => code === page.degradedReason)?.text ?? null;
 }

@@ -20,7 +20,7 @@ export const pageSize = 1000;
 export type TreeOrder = Pick<InputOf<'listFiles'>, 'sort' | 'descending'>;
 type EntryOrder = Pick<InputOf<'getFile'>, 'sort' | 'descending'>;
 
-export const ifRefused =
+const ifRefused =
   <T>(instead: () => Promise<T>) =>
   (thrown: unknown): Promise<T> => {
     const code = thrown instanceof ClientError ? thrown.code : null;
@@ -40,11 +40,9 @@ async function rowsOf(client: Client, query: InputOf<'listFiles'>, limit: number
   return all;
 }
 
-/** The first names and loose pins. An agent of an earlier release lists all pins. */
+/** The first names and loose pins. */
 export const topLevelOf = (client: Client, order: TreeOrder, limit: number): Promise<FilePage> =>
-  rowsOf(client, { ...order, tree: true }, limit).catch(
-    ifRefused(() => rowsOf(client, order, limit)),
-  );
+  rowsOf(client, { ...order, tree: true }, limit);
 
 /** A place with its first `limit` entries. */
 export async function readEntries(

@@ -42,7 +42,7 @@ export interface RuleFields {
   readonly everywhere?: true;
 }
 
-/** Options that are not given are left out, since agents of earlier releases refuse them. */
+/** Options that are not given are left out. */
 export function ruleFieldsOf(options: Readonly<Record<string, unknown>>): RuleFields {
   const on = options.anywhere ? [] : (options.on as string[] | undefined)?.flatMap(listOf);
   return { ...(on && { on }), ...(options.everywhere === true && { everywhere: true }) };

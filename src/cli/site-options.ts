@@ -48,16 +48,9 @@ export const withSiteOptions = (command: Command): Command =>
 
 export function siteSettingsOf({ options }: Context): SiteSettings {
   const { domain, listing, previousFiles } = options as SiteOptions;
-  const given = domain || undefined;
-  // Agents of release 0.3 take only one.
-  return {
-    domain: given?.length === 1 ? given[0] : given,
-    listing,
-    previousFilesMs: previousFiles,
-  };
+  return { domain: domain || undefined, listing, previousFilesMs: previousFiles };
 }
 
-/** Agents of release 0.3 send no `warnings`. */
 export function warnOfRules({ io }: Context, { warnings = [] }: { warnings?: string[] }): void {
   for (const warning of warnings) io.err(`bellwether: ${clean(warning)}\n`);
 }

@@ -19,8 +19,6 @@ export const failedCheck = (thrown: unknown): Check => ({
 });
 
 export function checkOf({ incidents, degradedReason, election, counts }: Status): Check {
-  if (incidents === undefined)
-    return { state: 'UNKNOWN', text: 'an agent before release 0.3 reports no incidents' };
   const [worst, ...others] = incidents.filter(({ severity }) => severity !== 'info');
   const isCritical = worst?.severity === 'critical' || degradedReason === 'no-quorum';
   const state = isCritical ? 'CRITICAL' : 'WARNING';

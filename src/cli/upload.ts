@@ -25,7 +25,7 @@ export interface UploadOptions {
 const fileType = ({ car }: UploadOptions): InputOf<'addContent'>['contentType'] =>
   car ? carType : 'application/octet-stream';
 
-/** The default is left out, since agents of release 0.1.0 refuse the field. */
+/** The default is left out. */
 const indexOf = ({ index }: UploadOptions): false | undefined =>
   index === false ? false : undefined;
 

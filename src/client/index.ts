@@ -17,9 +17,4 @@ export type {
 export { createClient } from './client.ts';
 export { ClientError, type FailureReason } from './error.ts';
 export type * from './generated/types.ts';
-// Release 0.6 exported these two types under a second name.
-export type {
-  BackupStatus as BackupStatus1,
-  OldVersions as OldVersions1,
-} from './generated/types.ts';
 export { jsonText } from './request.ts';

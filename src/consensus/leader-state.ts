@@ -32,8 +32,6 @@ export interface Transfer {
   untilMs: Ms;
   /** The index that the target must hold before the leader stops accepting proposals. */
   readonly end: LogIndex;
-  /** The target is collecting advance votes and will report when it has them. */
-  asks: boolean;
   /** The target has collected its advance votes. */
   prepared: boolean;
   /** New proposals wait for the next leader. */

@@ -237,15 +237,10 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
 
 /** When a reply's commit index was current, on this node's clock; null if unknown. */
 function dateReply(core: RaftState, sent: Now, message: FetchReply): Now | null {
-  const { commitAfterMs, silentMs = 0, leader } = message;
-  const { monoMs, skippedMs } = core.now;
+  const { commitAfterMs = null } = message;
   if (commitAfterMs === null) return null;
-  if (commitAfterMs !== undefined)
-    return { monoMs: Math.min(monoMs, sent.monoMs + commitAfterMs), skippedMs: sent.skippedMs };
-  // An older version. Without a leader it measures `silentMs` from its own start.
-  if (leader === null) return null;
-  const parkedUntilMs = sent.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
-  return { monoMs: Math.min(monoMs, parkedUntilMs) - silentMs, skippedMs };
+  const monoMs = Math.min(core.now.monoMs, sent.monoMs + commitAfterMs);
+  return { monoMs, skippedMs: sent.skippedMs };
 }
 
 /** Appends the new part of a page of committed entries. Returns false if it does not fit. */

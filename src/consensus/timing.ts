@@ -21,8 +21,6 @@ export const pauseMsMin = 10;
 export const prepareMsMax = 1000;
 /** How long proposals may then wait for the target to catch up. */
 export const transferMsMax = 500;
-/** A target that has sent no pre-vote by then runs an older version and needs a full vote. */
-export const askMsMax = 200;
 /** The upper limit of the take-over cool-down. */
 export const cooldownMsMax = 600_000;
 /** A leader that lasted this many hold times resets the cool-down. */

@@ -9,7 +9,7 @@
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { Message, Release } from '../wire/consensus-message.ts';
+import type { Message } from '../wire/consensus-message.ts';
 import { releaseOf } from './advance-vote.ts';
 import type { Refusal } from './api.ts';
 import { startVote } from './election.ts';
@@ -19,7 +19,7 @@ import type { LeaderState, Origin, Transfer } from './leader-state.ts';
 import { votersOf } from './quorum.ts';
 import { resignationPauseMs } from './resignation.ts';
 import { header, type RaftState, rankOfPeer, send } from './state.ts';
-import { askMsMax, prepareMsMax, promiseLengthMs, transferMsMax } from './timing.ts';
+import { prepareMsMax, transferMsMax } from './timing.ts';
 
 type Refused = { code: Refusal; detail: string };
 
@@ -106,7 +106,6 @@ export function startTransfer(
     untilMs: startedMs + prepareMsMax,
     reason,
     end: core.log.lastIndex,
-    asks: prepared,
     prepared,
     closed: false,
     sentMs: null,
@@ -134,7 +133,7 @@ export function driveTransfer(core: RaftState, lead: LeaderState): void {
   const { configuration, index } = core.log.configured;
   const settled = configuration.outgoing === null && index <= core.commit;
   const match = lead.progress.get(transfer.to)?.match ?? 0;
-  const ready = transfer.prepared || isOlder(core, lead, transfer);
+  const ready = transfer.prepared;
   if (ready && settled && match >= transfer.end) close(core, lead, transfer);
   if (ready && transfer.closed && match === core.log.lastIndex) {
     // The order matters: the lease must be gone before TimeoutNow is sent.
@@ -147,27 +146,6 @@ export function driveTransfer(core: RaftState, lead: LeaderState): void {
   }
   if (nowMs < transfer.untilMs) return;
   cancel(core, lead, transfer, 'not-caught-up');
-}
-
-/**
- * Records that the target is running its pre-vote, so the leader waits for its report of a
- * majority. Without a majority, the transfer would only depose the leader.
- */
-export function noteAsking(core: RaftState, from: PeerId, consent: Release | null): void {
-  const transfer = core.lead?.transfer;
-  if (transfer?.to === from && consent?.term === core.hard.term) transfer.asks = true;
-}
-
-/**
- * Whether the target runs a version without advance votes: it had time to request them and did not.
- * That time excludes any period in which a promise to an earlier leader (or an anonymous one after
- * a restart) may bind it, since it could neither campaign nor lead then.
- */
-function isOlder(core: RaftState, lead: LeaderState, { asks, startedMs, to }: Transfer): boolean {
-  const nowMs = core.now.monoMs;
-  const steadySinceMs = lead.progress.get(to)?.steadySinceMs ?? nowMs;
-  const freeAtMs = steadySinceMs + promiseLengthMs(core.options.timing.leaseMs);
-  return !asks && nowMs >= Math.max(startedMs, freeAtMs) + askMsMax && !unfit(core, lead, to);
 }
 
 /** Stops accepting proposals, and sends the last entries without a batching delay. */
@@ -222,9 +200,8 @@ export function reportTakeover(core: RaftState, to: PeerId, result: string): voi
 export function transferWakeMs(core: RaftState, lead: LeaderState): Ms {
   const { transfer } = lead;
   if (!transfer) return Number.POSITIVE_INFINITY;
-  const { sentMs, startedMs, untilMs, asks } = transfer;
-  if (sentMs !== null) return sentMs + core.options.timing.electionMsMin;
-  return !asks && core.now.monoMs < startedMs + askMsMax ? startedMs + askMsMax : untilMs;
+  const { sentMs, untilMs } = transfer;
+  return sentMs === null ? untilMs : sentMs + core.options.timing.electionMsMin;
 }
 
 /** The leader asks this node to take over now; nothing more will be in the log of its term. */

@@ -13,7 +13,6 @@ import { unfitReason } from './leader-fitness.ts';
 import { leaseValid } from './lease.ts';
 import { isGone, type LinkChange } from './links.ts';
 import { cannotLead, certificateOf, header, pauseMs, type RaftState, rankOfPeer } from './state.ts';
-import { noteAsking } from './transfer.ts';
 
 /** Candidates that may wait for a corrected answer; there are at most 7 voters in each half. */
 const earlyMax = 16;
@@ -90,7 +89,6 @@ export function onPreVote(
   shown: Certificate | null,
 ): void {
   noteFollowed(core, from);
-  noteAsking(core, from, message.consent);
   core.early.delete(from);
   const code = answerPreVote(core, from, message, shown);
   if (code === 'promise' && core.early.size < earlyMax && isLinkClosing(core))

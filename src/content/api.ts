@@ -160,14 +160,12 @@ export interface WantedBlock {
 export interface Provider {
   readonly peerId: string;
   readonly addresses: readonly string[];
-  /** Releases up to 0.2.0 do not say this, and speak only bitswap. */
-  readonly tls?: boolean | undefined;
   /**
    * The provider holds no blocks, and is linked only while it reads. It has addresses only for
    * `callers`.
    */
   readonly onDemand?: boolean | undefined;
-  /** The hosts that it can't dial, and asks to dial it, by `callerIdOf`. Absent before 0.5. */
+  /** The hosts that it can't dial, and asks to dial it, by `callerIdOf`. */
   readonly callers?: readonly string[] | undefined;
 }
 
@@ -366,10 +364,10 @@ export interface PlainOperations extends PlainReads {
   retry(cid: CidText | null): number;
   /**
    * Proof of possession: the SHA-256 of the nonce and the block that `pick` leads to, in hex.
-   * Throws `not-found`, or `conflict` while the links of an older release's pin are being read.
+   * Throws `not-found`.
    */
   challenge(cid: CidText, pick: number, nonce: string): Promise<string>;
-  /** The same for the block at an index of the pin's list, as releases up to 0.3.0 ask. */
+  /** The same for the block at an index of `listDag`, as a leader of 0.7 asks during an upgrade. */
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   /**
    * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.

@@ -5,11 +5,14 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BackendEvent, Damage, PinStatus } from './api.ts';
-import { blockKey, parseCid } from './formats/cid-text.ts';
+import type { CidText } from '../base/brand.ts';
+import { pagesAfter } from '../system/pages.ts';
+import { type BackendEvent, type Damage, type PinStatus, pinPageMax } from './api.ts';
+import { blockKey, parseCid, wantedCid } from './formats/cid-text.ts';
 import { type OldStore, withMove } from './move-copies.ts';
 import { openStorage, type StorageDeps } from './pins/content-storage.ts';
 import { collectGarbage } from './pins/gc.ts';
+import { holdPart } from './pins/hold-part.ts';
 import type { KuboReports } from './pins/kubo/kubo-damage.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
@@ -65,6 +68,18 @@ function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo
   const { table, store, db } = storage;
   for (const detail of storage.damage) deps.onDamage({ what: 'block', detail });
   let isOpen = true;
+  let areUnfinishedHeld = false;
+
+  /** No attempt runs in this store, so nothing else keeps the blocks of its unfinished pins. */
+  async function holdUnfinished(): Promise<void> {
+    for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pinPageMax)))
+      for (const { id, cid } of table.findMany(page)) {
+        const root = wantedCid(cid);
+        if (root !== null) await holdPart(storage, root, id);
+      }
+    areUnfinishedHeld = true;
+  }
+
   const old: OldStore & OldBlocks = {
     table,
     bytesOf: (key) => (isOpen ? store.bytesOf(key) : null),
@@ -76,9 +91,12 @@ function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo
     remove: async (cid) => {
       await ofKubo?.keeper.unpin(parseCid(cid, 'cid'));
       const row = table.find(cid);
-      if (row !== null) await table.remove(row.id);
+      if (row === null) return;
+      store.endGcLease(row.id);
+      await table.remove(row.id);
     },
     collect: async () => {
+      if (!areUnfinishedHeld) await holdUnfinished();
       await storage.links.released();
       await collectGarbage(storage);
       await ofKubo?.reclaim(0);

@@ -30,7 +30,6 @@ import { createChallenges } from './pins/challenges.ts';
 import { createDistinctBytes } from './pins/distinct-bytes.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
 import { createLeaseTable } from './pins/lease-table.ts';
-import { createListConversion } from './pins/legacy/list-conversion.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
 import { pinStatusOf } from './pins/pin-table.ts';
@@ -115,7 +114,6 @@ export async function openContentService(
   const { onDamage, onRepair } = backend;
   const verifiedBlocks = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
   const checking = { db, table, store, links, verifiedBlocks, onLost, onDamage, signal };
-  const conversion = createListConversion({ ...checking, newGcLease });
 
   /** A block for a member. One of the previous engine's store is verified by that member alone. */
   async function serve(key: BlockKey): Promise<Uint8Array> {
@@ -126,11 +124,7 @@ export async function openContentService(
   }
 
   /** Drops the holds of failed work, and deletes the blocks that nothing else needs. */
-  async function discard(gcLease: number): Promise<void> {
-    if (conversion.isDone()) return discardGcLease({ table, store }, gcLease);
-    await store.settle(gcLease);
-    store.endGcLease(gcLease);
-  }
+  const discard = (gcLease: number): Promise<void> => discardGcLease({ table, store }, gcLease);
 
   function onSilence(hosts: readonly string[]): void {
     onBackend({ type: 'content-silent', hosts });
@@ -219,17 +213,13 @@ export async function openContentService(
     onPush,
   });
   runner.kick();
-  // The conversion fails while the store is down. A collection reports that, and the timer tries
-  // again.
-  const convertLists = (): void => void conversion.run().catch(() => undefined);
-  convertLists();
 
   function provider(): Provider {
     const callers = exchange.callers();
-    // Release 0.4 would keep a link to every host that has addresses.
+    // Nobody dials an on-demand host unasked, so its record stays small.
     const isHidden = onDemand && callers.length === 0;
     const addresses = isHidden ? [] : mostUseful(host.addresses(), addressesMax);
-    return { peerId: host.peerId, addresses, tls: true, ...(onDemand && { onDemand }), callers };
+    return { peerId: host.peerId, addresses, ...(onDemand && { onDemand }), callers };
   }
 
   let current = provider();
@@ -241,7 +231,6 @@ export async function openContentService(
   }
 
   const stopAddressChecks = every(addressCheckMs, () => {
-    convertLists();
     // If the store fails, the next daily collection finds the blocks.
     pushed.expire().catch(() => undefined);
     publish();
@@ -351,7 +340,6 @@ export async function openContentService(
 
   async function collect(spared: readonly CidText[] = []): Promise<BlockCount> {
     watch.check();
-    if (!conversion.isDone()) await conversion.run();
     endOrphansGcLease(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     collecting ??= collector.collect(spared).finally(() => {
       collecting = null;
@@ -369,10 +357,6 @@ export async function openContentService(
   const service: ContentService = {
     provider,
     setKubo: backend.setKubo,
-    setFormat: async (format) => {
-      local?.setWritesRows(format >= 3);
-      if (format >= 4) await table.lists.end();
-    },
     setProviders: (all) => {
       const providers = withoutOwnAddresses(all, [...options.listen, ...host.addresses()]);
       host.setMembers(providers);

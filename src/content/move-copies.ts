@@ -15,7 +15,7 @@ const roundMs: Ms = 1000;
 const pageLimit = 200;
 
 export interface OldStore {
-  readonly table: Pick<PinTable, 'page' | 'find' | 'hasUncheckedList'>;
+  readonly table: Pick<PinTable, 'page' | 'find'>;
   /** False while its blocks can't be read or freed. */
   isReady(): boolean;
   hasBlocksOf(cid: CidText): boolean;
@@ -66,8 +66,7 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
     }
     if (isStopping) return 0;
     const isEmpty = old.table.page(null, 1).length === 0;
-    // An unchecked list may omit blocks that are still to be moved.
-    if ((hasGarbage || isEmpty) && !old.table.hasUncheckedList()) await old.collect();
+    if (hasGarbage || isEmpty) await old.collect();
     hasGarbage = false;
     if (isEmpty) {
       closing = old.close(true);

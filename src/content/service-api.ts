@@ -18,7 +18,6 @@ import type {
 import type { OnPage } from './formats/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
-import type { StoreFormat } from './stores/options.ts';
 
 /** The reads that yield bytes. Each crosses to the main thread through a message port. */
 export interface ByteStreams {
@@ -37,7 +36,6 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
-  setFormat(format: StoreFormat): Promise<void>;
   unclaimAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   peek(where: { cid: CidText; path: string }, options: ReadOptions): Promise<PeekedFile | null>;

@@ -12,6 +12,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
 import { carryOut, type DaemonAnswer } from '../daemons/requests.ts';
 import type { AuditLog } from '../node/access/api.ts';
+import { startingError } from '../node/membership/peer-service.ts';
 import type { Node } from '../node/node.ts';
 import { unknownMember } from '../node/replica/unknown-member.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../wire/answers/daemons.ts';
@@ -22,7 +23,6 @@ import {
   daemonRequestSchema,
   type RenewalOrder,
 } from '../wire/daemon-message.ts';
-import { startingError, supports } from '../wire/features.ts';
 import type { Certificate } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { actInTurn } from './daemon-turn.ts';
@@ -91,20 +91,9 @@ function checkRight(sender: Certificate | null, request: DaemonRequest): Certifi
 }
 
 /** Says which member failed, and whether a change may have been made. */
-function relayError(
-  thrown: unknown,
-  { member, version }: { member: string; version: string | null },
-  request: DaemonRequest,
-): AgentError {
+function relayError(thrown: unknown, member: string, request: DaemonRequest): AgentError {
   const { code, message } = asAgentError(thrown);
-  const starting = startingError(member, version, 'daemon-relay');
-  if (code === 'not-built' && starting !== null) return starting;
-  if (code === 'not-built')
-    return new AgentError(
-      code,
-      `${member} runs a release before 0.3, which doesn't relay its daemons; ` +
-        'upgrade it, or run the command on that machine',
-    );
+  if (code === 'not-built') return startingError(member);
   if (code !== 'timeout' && code !== 'unavailable')
     return new AgentError(code, `${member}: ${message}`);
   const silent = `${member} does not answer${code === 'timeout' ? ` (${message})` : ''}`;
@@ -157,9 +146,6 @@ export function startDaemonRelay(
     const peer = directory.byName(member)?.peerId;
     if (peer === undefined) throw unknownMember(member, directory.configuration().members);
     if (peer === self) return carryOutHere(request);
-    const version = request.type === 'renew' ? directory.infoOf(peer).version : null;
-    if (version !== null && !supports(version, 'chain-renewal'))
-      throw new AgentError('not-built', `${member} runs ${version}, which can't renew; upgrade it`);
     const how = { timeoutMs: transitMs + waitMsOf(request) };
     try {
       const body = await mesh.request(peer, 'daemons', encodeNodeMessage(request), how);
@@ -169,7 +155,7 @@ export function startDaemonRelay(
         body,
       ) as DaemonAnswer;
     } catch (thrown) {
-      throw relayError(thrown, { member, version: directory.infoOf(peer).version }, request);
+      throw relayError(thrown, member, request);
     }
   };
 }

@@ -51,8 +51,6 @@ import { createOrphanedEntries } from './federation/orphaned-entries.ts';
 import { createPeerRetries } from './federation/peer-retries.ts';
 import { createPinGuard } from './federation/pin-guard.ts';
 import { createUnpinEvidence } from './federation/unpin-evidence.ts';
-import { createOlderLock } from './legacy/older-lock.ts';
-import { serveOlderTurns } from './legacy/older-turns.ts';
 import { createOutsiders, type Outsiders, type OutsidersNode } from './outsiders.ts';
 import { createRestarts, type Restarts, type RestartsDeps } from './restarts.ts';
 
@@ -149,7 +147,6 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const restarts = createRestarts({
     ...turns,
     daemons: () => daemons,
-    olderLock: createOlderLock(node),
     event: deps.event,
   });
   const federation = createFederation({
@@ -289,7 +286,6 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     findings: () => [...restarts.findings(), ...outsiders.findings()],
     exposure: outsiders.exposure,
     joined: () => {
-      serveOlderTurns(present(node(), 'the node'), turns);
       federation.start();
       guard.start();
       retries.start();

@@ -13,7 +13,6 @@ import type { Finding } from '../health/rules/score.ts';
 import type { Operations } from '../operations/api.ts';
 import type { DaemonType } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { OlderLock } from './legacy/older-lock.ts';
 import { isBack, type TurnFacts, turnMsMax, waitsFor } from './rules/turn.ts';
 
 const pollMs: Ms = 200;
@@ -25,7 +24,6 @@ const waitGapMs: Ms = 30_000;
 export interface RestartsDeps {
   readonly daemons: () => Pick<Daemons, 'one'>;
   readonly operations: () => Pick<Operations, 'inTurn'>;
-  readonly olderLock: OlderLock;
   readonly kuboIsStore: boolean;
   readonly unknownCopies: () => TurnFacts['unknownCopies'];
   readonly nowMs: () => Ms;
@@ -134,7 +132,7 @@ export function createRestarts(deps: RestartsDeps): Restarts {
       daemon: type,
       waitsFor: (code: string): boolean => waitsFor(code, factsNow()),
     };
-    const turn = deps.olderLock.during(() => deps.operations().inTurn(question, hold));
+    const turn = deps.operations().inTurn(question, hold);
     const refusal = await Promise.race([turn, notBack.promise]);
     await done;
     return refusal;

@@ -54,7 +54,7 @@ export function createDialBack(deps: {
       const { reached } = decodeNodeMessage('dial-back', dialBackAnswerSchema, answer);
       return { by, reached };
     } catch (thrown) {
-      // An older version can't dial back. That must not count against this node.
+      // An agent that is starting can't dial back. That must not count against this node.
       const { code } = asAgentError(thrown);
       return { by, reached: code === 'not-built' ? true : null };
     }

@@ -74,7 +74,7 @@ export function createProber(deps: ProberDeps): Prober {
       () => report({ type: 'answered', id, peer }),
       (thrown: unknown) => {
         const { code } = asAgentError(thrown);
-        // An older node does not know this request, but its answer shows that it is alive.
+        // A starting agent does not know this request, but its answer shows that it is alive.
         if (code === 'not-built') report({ type: 'answered', id, peer });
         else if (code !== 'timeout') report({ type: 'no-link', id, peer });
       },

@@ -90,7 +90,7 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
     const { voters } = directory.configuration();
     const narrow = [...narrowLinks.narrow()];
     const missing = unlinkedVoters(voters);
-    // Releases before 0.7 know only this list, and must not count on a narrow link either.
+    // Nobody may count on a narrow link either.
     const unlinked = voters.filter((peer) => missing.includes(peer) || narrow.includes(peer));
     const cuts = unlinked.map((peer) => [self, peer] as const);
     const ofLeader = voters.includes(self)

@@ -5,7 +5,6 @@ import { AgentError, errorText } from '../base/error.ts';
 import { ProblemError } from '../base/problem-error.ts';
 import { spanOf } from '../base/words.ts';
 import { beyondName, checkScope, type Rights } from '../node/access/api.ts';
-import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
 import { simpleCommandsOf } from '../wire/adds-command.ts';
@@ -28,7 +27,6 @@ const takesInFlightMax = 32;
 
 export interface LockDeps extends TakeOverDeps {
   readonly node: TakeOverDeps['node'] & Pick<Node, 'certificate' | 'directory'>;
-  readonly features: Pick<Features, 'require'>;
   readonly clusterWallMs: () => Ms;
   /** Asks a member for the row, with every change that was committed before. */
   readonly askRow: (member: string, name: string) => Promise<LockRow | null>;
@@ -136,8 +134,6 @@ export function startLocks(deps: LockDeps): Locks {
     { ttlMs, holdMs }: LockTerms,
     key: string | null,
   ): Promise<Lock> {
-    // A waiting command must outlast the start of a cluster, or of its own node.
-    await deps.features.require('locks', 'unavailable');
     const wish: LockWish = {
       // The rows are readable, and the key must stay the caller's own.
       holder: hash('sha256', key ?? randomBytes(16)).slice(0, 32),

@@ -1,10 +1,9 @@
 /** What the operations on names need, beyond what those on pins do. */
-import type { Ms, PeerId } from '../base/brand.ts';
+import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
 import type { CatalogWriter, PinDeps } from '../pins/api.ts';
 import type { Handlers } from '../replication/drivers/driver.ts';
-import type { EditOutcome, EditRequest } from '../wire/edit-message.ts';
 import type { Role } from '../wire/member.ts';
 import type { EditCalls, EditView } from './edit/api.ts';
 
@@ -24,7 +23,5 @@ export interface NameDeps extends PinDeps {
   peerId(): PeerId | null;
   /** Throws `unavailable` before this node has joined. */
   editPorts(): EditPorts;
-  /** Has another member apply edits as release 0.4 does, and gives the outcome of each. */
-  passEdits(to: PeerId, request: EditRequest, timeoutMs: Ms): Promise<EditOutcome[]>;
   identity(): Pick<IdentityApi, 'vault'>;
 }

@@ -166,7 +166,6 @@ export async function changeName<T>(
 export async function checkNewName(deps: CatalogWriter): Promise<SimpleCommand[]> {
   const { value: fence } = await deps.query('index.get', limitFenceAt('names'), localRead);
   const { value: names } = await deps.query('names.count', {}, localRead);
-  await deps.features.require('names');
   checkNameCount(names);
   return passNamesFence(fence, names);
 }
@@ -183,16 +182,13 @@ export async function policyOfName(deps: PolicyDeps, old: NameRecord | null): Pr
   return policyOf(old, pin, deps.copiesDefault);
 }
 
-/** Releases before 0.3 take no rule, so an empty one is left out. */
+/** An empty rule is left out, so that a pin which exists keeps its own. */
 export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ? on : undefined);
 
 async function checkedSettings(deps: CatalogWriter, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
   const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
-  if (before.listing && !after.listing) await deps.features.require('hidden-listings');
-  if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
-  if (move.settings?.bucketPolicy) await deps.features.require('bucket-policies');
   for (const { id, host, as } of rules.newAddressesOf(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
@@ -247,12 +243,11 @@ async function planMove(
   if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
   const holds = await holdsOf(deps, cid, localRead);
   const notes = checked.public ? await guardVersion(deps, move, old, holds) : [];
-  const hasPolicy = await deps.features.has('name-policies');
   const { noIndex, ...others } = checked;
   const settings: NameSettings = {
     ...others,
     ...(!(move.isIndexed ?? !noIndex) && { noIndex: true }),
-    ...(hasPolicy && { copies: { min, max, on } }),
+    copies: { min, max, on },
     ...(old === null && { sinceIndex: await leaseFenceOf(deps, name) }),
   };
   const hold = holdVersion(name, holds, pinCommands, move.isStaged === true);
@@ -320,7 +315,6 @@ async function changedPolicyOf(
 ): Promise<NamePolicy> {
   if (Object.values(request).every((value) => value === undefined)) return policy;
   const wanted = wantedPinOf(request, 'body', deps.clusterWallMs);
-  await deps.features.require('name-policies');
   const placed = placementOf(wanted, policy, await fleetOf(deps, [wanted, policy]));
   return { ...copiesOf(placed, policy), on: placed.on ?? policy.on };
 }
@@ -569,7 +563,7 @@ export function removeName(
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
     if (cors !== null) commands.push(corsRows.remove(name, cors.version));
     // A missing row has no version, so only the fence ends the holders' leases.
-    if (await deps.features.has('edit-entries')) commands.push(fenceOfAll);
+    commands.push(fenceOfAll);
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
     return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };

@@ -9,13 +9,6 @@ import type { Replication } from '../replication/api.ts';
 import type { Handlers } from '../replication/drivers/driver.ts';
 import { encode } from '../wire/cbor.ts';
 import {
-  type EditOutcome,
-  type EditRequest,
-  editAnswerSchema,
-  editRequest,
-  editRequestSchema,
-} from '../wire/edit-message.ts';
-import {
   endUploadRequest,
   endUploadSchema,
   patchedSchema,
@@ -45,7 +38,6 @@ type Holder = Pick<Replication, 'prepare' | 'endUpload' | 'standIns'>;
 
 interface Editor {
   takeEdits(request: Take): Promise<Taken>;
-  takeLegacyEdits(request: EditRequest): Promise<EditOutcome[]>;
   serveTurn(request: TurnWanted): Promise<TurnGranted>;
 }
 
@@ -75,10 +67,6 @@ export function serveEdits(
   serve(standInsRequest, (body) =>
     holder.standIns(decodeNodeMessage('stand-ins', standInsWantedSchema, body)),
   );
-  serve(editRequest, async (body) => {
-    const request = decodeNodeMessage('edits', editRequestSchema, body);
-    return { outcomes: await editor.takeLegacyEdits(request) };
-  });
 }
 
 export function createEditRpcCalls(
@@ -117,17 +105,4 @@ export function createEditRpcCalls(
         ? holder.endUpload(request)
         : mesh.request(to, endUploadRequest, encode(request), { timeoutMs: endUploadTimeoutMs }),
   };
-}
-
-/** Passes edits as release 0.4 does. */
-export async function passEdits(
-  { mesh }: Pick<Node, 'mesh'>,
-  to: PeerId,
-  request: EditRequest,
-  timeoutMs: number,
-): Promise<EditOutcome[]> {
-  const body = await mesh.request(to, editRequest, encode(request), { timeoutMs });
-  const { outcomes } = decodeNodeMessage('edit answer', editAnswerSchema, body);
-  if (outcomes.length === request.edits.length) return outcomes;
-  throw new AgentError('internal', `${outcomes.length} outcomes for ${request.edits.length} edits`);
 }

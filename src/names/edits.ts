@@ -17,13 +17,7 @@ import { latestRead } from '../pins/api.ts';
 import { checkEditor } from '../pins/rights.ts';
 import { within } from '../system/deadline.ts';
 import { apiTokenId } from '../wire/api-token.ts';
-import {
-  changesMax,
-  type Edit,
-  type EditOutcome,
-  type EditRequest,
-  type TreeChange,
-} from '../wire/edit-message.ts';
+import { changesMax, type Edit, type EditOutcome, type TreeChange } from '../wire/edit-message.ts';
 import type {
   AttributedEdit,
   Take,
@@ -49,8 +43,6 @@ import { type EditDriver, startEditDriver } from './edit-driver.ts';
 import { type ShortageFinding, shortageFindings } from './edit-findings.ts';
 import { createSecretWatch } from './edit-secrets.ts';
 import { createLeaseStaging } from './edit-uploads.ts';
-import { createLegacyEdits } from './legacy/edit-queue.ts';
-import { createPinStaging } from './legacy/temporary-pins.ts';
 
 /** Limits the edits in progress on this node. Each buffers up to 1 MiB, and most far less. */
 const activeMax = 1024;
@@ -85,9 +77,8 @@ export interface NameEdit
 export interface Edits {
   /** Makes all of the changes or none. Resolves once this node has applied the new version. */
   edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Made>;
-  /** This method and the next apply the edits that another node has forwarded. */
+  /** Applies the edits that another node has forwarded. */
   take(request: Take): Promise<Taken>;
-  takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
   takeTurn(turn: OwnTurn): Promise<unknown>;
   endTurn(turn: OwnTurn): void;
   serveTurn(request: TurnWanted): Promise<TurnGranted>;
@@ -127,7 +118,6 @@ export function createEdits(
   stop: AbortSignal,
   outsideRequest: ReturnType<typeof AsyncLocalStorage.snapshot>,
 ): Edits {
-  const legacy = createLegacyEdits(deps, stop);
   const withDamage = createDamageNotes(deps);
   const submitted = new Set<Promise<unknown>>();
   let running: EditDriver | undefined;
@@ -190,32 +180,17 @@ export function createEdits(
     return edit;
   }
 
-  /**
-   * A node that replays its log, as after a power cut, has not yet applied the cluster's release.
-   * The protocol of release 0.4 has no idempotency key and no deadline, so it could repeat an edit
-   * much later.
-   */
-  async function needsLegacy(name: string, timeoutMs: Ms): Promise<boolean> {
-    if (await deps.features.has('edit-entries')) return false;
-    await deps.query('names.get', { name }, latestRead(Math.min(timeoutMs, logMsMax)));
-    return !(await deps.features.has('edit-entries'));
-  }
-
   async function make(
     caller: Rights,
     change: NameEdit,
     changes: readonly FileChange[],
   ): Promise<EditOutcome> {
     const { name, timeoutMs = timeoutMsDefault, signal = stop } = change;
-    const isLegacy = await needsLegacy(name, timeoutMs);
-    const stagingStore = isLegacy
-      ? createPinStaging(deps, signal)
-      : createLeaseStaging(deps, machine, { timeoutMs, signal });
+    const stagingStore = createLeaseStaging(deps, machine, { timeoutMs, signal });
     try {
       const edit = await stage(change, changes, stagingStore);
-      // The entry of an edit checks for a revocation, except in the protocol of release 0.4.
-      await currentCallerCheck()?.(isLegacy ? (change.timeoutMs ?? logMsMax) : undefined);
-      if (isLegacy) return await outsideRequest(legacy.submit, name, edit);
+      // The entry of an edit checks for a revocation.
+      await currentCallerCheck()?.();
       const args = { name, edit: attributed(caller, change, edit), withinMs: timeoutMs };
       return await tracked(machine.request('edit', args));
     } finally {
@@ -225,7 +200,6 @@ export function createEdits(
 
   return {
     take: (request) => tracked(machine.request('take', request)),
-    takeLegacy: legacy.take,
     findings: () => shortageFindings(running?.shortages() ?? []),
     takeTurn: (turn) => machine.request('takeTurn', turn),
     endTurn: (turn) => machine.post({ type: 'turn-ended', ...turn }),

@@ -91,8 +91,6 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     edit: (async (...given) => (await edits()).edit(...given)) as Edits['edit'],
     withSettings: createSettingsReader(deps),
     takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
-    takeLegacyEdits: (async (request) =>
-      (await edits()).takeLegacy(request)) as Edits['takeLegacy'],
     turnOf,
     serveTurn: (async (request) => (await edits()).serveTurn(request)) as Edits['serveTurn'],
     follow: needing('write', async (change: NameChange & { readonly source: string }) =>

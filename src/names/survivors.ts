@@ -53,8 +53,6 @@ export async function rollbackTargetOf(
   if (current.edit === undefined) return null;
   const waitMs = Math.min(timeoutMs, rollbackWaitMs);
   const answer = await deps.stores().survivors({ name, version: current.version, waitMs });
-  // A leader of an older release does not know the question.
-  if (answer === null && (await pinNow(deps, current.cid))?.verified) return null;
   if (answer === null || answer.state === 'unknown') throw undecided(name, answer?.states ?? []);
   const [newest] = answer.states;
   if (newest === undefined) return null;

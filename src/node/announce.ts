@@ -39,6 +39,7 @@ export function announce(
     statusUrl,
     content: provider && {
       ...provider,
+      tls: true,
       addresses: [...provider.addresses],
       callers: [...(provider.callers ?? [])],
     },

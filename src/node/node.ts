@@ -10,7 +10,6 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { ConsensusEvent } from '../consensus/api.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import { stateVersionOf } from '../wire/configuration.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Hello } from '../wire/node-message.ts';
@@ -191,7 +190,6 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       stores,
       member,
       pinWallMs: () => entryWallMs(clock, who.directory),
-      stateVersion: () => stateVersionOf(who.directory.configuration()),
       storeReturn: deps.storeReturn,
       certificate: who.trust.own().member,
       incomingDir: folder.incomingDir,

@@ -52,12 +52,10 @@ export interface KeyRotationOperations {
 }
 
 export interface TurnQuestion {
-  /** The daemon that will be down. Members up to release 0.6 don't name it. */
-  readonly daemon?: DaemonType;
+  /** The daemon that will be down. */
+  readonly daemon: DaemonType;
   /** Whether this reason of `safe-to-stop` refuses the turn. */
   readonly waitsFor: (code: string) => boolean;
-  /** On the leader: the member that does the work, if that can't hold a reservation itself. */
-  readonly onBehalfOf?: PeerId;
 }
 
 export interface StopOptions {

@@ -146,8 +146,6 @@ export function createOwnRemoval(
       await node.mesh.request(leader, leaveRequest, body, { timeoutMs: askTimeoutMs });
     } catch (cause) {
       const { code, message } = asAgentError(cause);
-      // An older leader accepts the removal only as a configuration change.
-      if (code === 'not-built' && node.certificate().votes) return deps.remove(self, by);
       if (code !== 'timeout' && code !== 'unavailable') throw cause;
       const text = `the leader did not answer (${message}), and may have removed this node`;
       throw new AgentError('outcome-unknown', `${text}: ask again`, { cause });

@@ -148,7 +148,6 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     ring: node.networkKeys,
     members: () => node.directory.configuration().members,
     healthOf: deps.health.of,
-    versionOf: (peer) => node.directory.infoOf(peer).version,
     lastRemoved: () => {
       const { departed = [] } = node.directory.configuration();
       return departed.findLast(({ peerId }) => !node.directory.isMember(peerId))?.peerId ?? null;

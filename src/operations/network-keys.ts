@@ -8,7 +8,6 @@
 import { randomBytes } from 'node:crypto';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { isOlder } from '../base/version-order.ts';
 import type { NetworkKeyRecord } from '../catalog/query-identity.ts';
 import type { MemberHealth } from '../health/api.ts';
 import type { KeyRing } from '../node/trust/network-key-ring.ts';
@@ -17,7 +16,7 @@ import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
-import { changesSecret, keyRandomBytes, markedKey } from '../wire/key-marks.ts';
+import { keyRandomBytes, markedKey } from '../wire/key-marks.ts';
 import { networkKeyFingerprint } from '../wire/network-key.ts';
 import type { NetworkKeyFollower, NetworkKeyOperations, NetworkKeysState } from './api.ts';
 import { removalOwner } from './removal-rotation.ts';
@@ -27,7 +26,6 @@ export interface NetworkKeysDeps {
   readonly ring: KeyRing;
   readonly members: () => readonly { readonly name: string; readonly peerId: PeerId }[];
   readonly healthOf: (peer: PeerId) => Pick<MemberHealth, 'state' | 'record'>;
-  readonly versionOf: (peer: PeerId) => string | null;
   /** The former member that was removed last, or null. */
   readonly lastRemoved: () => PeerId | null;
   readonly query: CatalogQuery;
@@ -48,8 +46,6 @@ export interface NetworkKeys extends NetworkKeyOperations {
 
 type Reported = NonNullable<HealthGossip['networkKeys']>;
 
-const secretRotatedSince = '0.7';
-
 const list = (parts: readonly string[]): string => parts.join('; ');
 const runs = ({ state }: NetworkKeyFollower): boolean => state === 'alive' || state === 'suspect';
 
@@ -58,8 +54,7 @@ const underWay = (next: string): AgentError =>
 
 /** Why a member has not followed to `target`, or null. */
 function whyBehind(reported: Reported | null, target: string, mustSend: boolean): string | null {
-  if (reported === null)
-    return 'has not reported which keys it accepts: not seen yet, or an older version';
+  if (reported === null) return 'has not reported which keys it accepts: not seen yet';
   if (!reported.accepts.includes(target)) return `does not accept ${target} yet`;
   if (mustSend && reported.sends !== target) return `still sends ${reported.sends}`;
   return null;
@@ -124,9 +119,6 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
   const sentences = (members: readonly NetworkKeyFollower[]): string =>
     list(members.map(({ name, detail }) => `${name} ${detail}`));
 
-  const isOld = ({ peerId }: NetworkKeyFollower): boolean =>
-    isOlder(deps.versionOf(peerId) ?? secretRotatedSince, secretRotatedSince);
-
   async function rotate(owner: string): Promise<NetworkKeysState> {
     const { next, members } = await fresh();
     if (next !== null) throw underWay(next);
@@ -142,19 +134,16 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
       throw new AgentError(
         'conflict',
         `not every running member can follow: ${list(silent.map(({ name }) => name))} has ` +
-          'not reported which keys it accepts; it has not been seen yet, or runs an older ' +
-          'version',
+          'not reported which keys it accepts; it has not been seen yet',
       );
     const [sent] = (await records()).filter(({ state }) => state === 'sending');
     const current = sent?.key ?? ring.keys().sending;
-    // Older members' ipfs-cluster peers would keep the first secret, which no rotation restores.
-    const older = changesSecret(current) ? [] : members.filter((one) => runs(one) && isOld(one));
-    const marks = { changesSecret: older.length === 0, after: deps.lastRemoved() };
+    const marks = { changesSecret: true, after: deps.lastRemoved() };
     const key = markedKey(randomBytes(keyRandomBytes).toString('hex'), marks);
     const cluster = deps.clusterId;
     const state = await act({ type: 'network-key.add', cluster, current, key, owner });
     deps.event('network-key-added', { fingerprint: networkKeyFingerprint(key), by: owner });
-    return older.length === 0 ? state : { ...state, secretKeptFor: older.map(({ name }) => name) };
+    return state;
   }
 
   async function switchOver(how: { owner: string; force: boolean }): Promise<NetworkKeysState> {

@@ -136,10 +136,8 @@ export function createOperations(deps: OperationsDeps): Omit<
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
   const accounts = createElectionAccounts({ node, events: deps.events });
-  let guest: PeerId | null = null;
   const safety = createSafety({
     node,
-    guest: () => guest,
     reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
@@ -276,20 +274,13 @@ export function createOperations(deps: OperationsDeps): Omit<
     reasonsAgainstLeaving(await verdictOnLeaving(safety, peer));
 
   function inTurn(question: TurnQuestion, work: () => Promise<void>): Promise<string | null> {
-    const { daemon, waitsFor, onBehalfOf = null } = question;
-    async function hold(): Promise<void> {
-      guest = onBehalfOf;
-      try {
-        await prolongingTurn(safety, turnMs, work());
-      } finally {
-        guest = null;
-      }
-    }
-    const peer = onBehalfOf ?? self;
+    const { daemon, waitsFor } = question;
+    const hold = (): Promise<void> => prolongingTurn(safety, turnMs, work());
     async function ask(): Promise<StopVerdict> {
-      const ofDaemons = daemon ? objectionsOfDaemons(deps.facts(), { peer, part: daemon }) : [];
+      const ofDaemons = objectionsOfDaemons(deps.facts(), { peer: self, part: daemon });
       const reasons = ofDaemons.filter(({ code }) => waitsFor(code));
-      return reasons.length > 0 ? { reasons } : verdictOnTurn(safety, { peer, waitsFor }, turnMs);
+      if (reasons.length > 0) return { reasons };
+      return verdictOnTurn(safety, { peer: self, waitsFor }, turnMs);
     }
     return ownReservation.during(ask, hold);
   }

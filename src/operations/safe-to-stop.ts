@@ -32,8 +32,8 @@ import type { SafeToStop, TurnQuestion } from './api.ts';
 const askTimeoutMs: Ms = 2000;
 /** The leader waits this long for copies that are being made or re-hashed. */
 const waitMsUsual: Ms = 5000;
-/** A node of an older release names no time, and gives up after `askTimeoutMs`. */
-const waitMsOlder: Ms = 1000;
+/** The same before a daemon's turn, which is asked for again and again. */
+const waitMsOfTurn: Ms = 1000;
 /** A reservation outlasts its duration by the time that a death may go unnoticed. */
 const reservationGraceMs: Ms = 10_000;
 const confirmMs: Ms = 3000;
@@ -47,8 +47,6 @@ export interface SafetyDeps {
   readonly writes: () => Promise<WriteFacts | undefined>;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
-  /** The member for which this node holds its reservation, or null. */
-  readonly guest: () => PeerId | null;
   /** Seals the member's reservation. Resolves with whether a name has moved after that entry. */
   readonly sealStop: (peer: PeerId, afterIndex: LogIndex) => Promise<boolean>;
   readonly appliedIndex: () => LogIndex;
@@ -104,9 +102,8 @@ export function createSafety(deps: SafetyDeps): Safety {
     peer: PeerId | null,
   ): SafetyAnswer['reasons'][number] | null {
     if (reservation === null) return null;
-    const holder = reservation.peer === self ? (deps.guest() ?? self) : reservation.peer;
-    if (holder === peer) return null;
-    const detail = `${directory.nameOf(holder)} holds the stop reservation and is not back yet`;
+    if (reservation.peer === peer) return null;
+    const detail = `${directory.nameOf(reservation.peer)} holds the stop reservation and is not back yet`;
     return { code: 'reserved', detail };
   }
 
@@ -203,7 +200,7 @@ export function createSafety(deps: SafetyDeps): Safety {
 
   /** Reservations are serialized, so the second request sees the first one's result. */
   function decide(question: SafetyQuestion): Promise<SafetyAnswer> {
-    const { reserveMs, turnOnly, waitMs = waitMsOlder } = question;
+    const { reserveMs, turnOnly, waitMs = waitMsOfTurn } = question;
     if (reserveMs === undefined) return answer(question, waitMs);
     const endMs = nowMs() + waitMs;
     return exclusive(() =>
@@ -229,7 +226,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
   }
 
-  const turn = { peer: self, waitMs: waitMsOlder, turnOnly: true, releasedByLeader: true };
+  const turn = { peer: self, waitMs: waitMsOfTurn, turnOnly: true, releasedByLeader: true };
   return {
     ask: (peer, { reserveMs, waitMs = waitMsUsual, allowDowntime } = {}) =>
       askLeader({
@@ -267,12 +264,7 @@ export const verdictOn = (
   safety: Safety,
   peer: PeerId,
   terms: StopTerms = {},
-): Promise<StopVerdict> =>
-  verdictOf(safety.ask(peer, terms), ({ reasons, reserved }) =>
-    reasons.length === 0 && terms.reserveMs !== undefined && !reserved
-      ? against('not-reserved', 'the leader runs a version without stop reservations')
-      : null,
-  );
+): Promise<StopVerdict> => verdictOf(safety.ask(peer, terms), () => null);
 
 /** Keeps this node's turn until the work ends. A lost request is made up for by the next. */
 export function prolongingTurn<T>(safety: Safety, forMs: Ms, work: Promise<T>): Promise<T> {
@@ -280,10 +272,7 @@ export function prolongingTurn<T>(safety: Safety, forMs: Ms, work: Promise<T>): 
   return work.finally(() => clearInterval(timer));
 }
 
-/**
- * Asks whether the member could stop, and takes the reservation if no reason counts for the turn. A
- * leader before 0.6 reserves nothing while there is any reason, and the turn then goes without.
- */
+/** Asks whether the member could stop, and takes the reservation if no reason counts for a turn. */
 export async function verdictOnTurn(
   safety: Safety,
   { peer, waitsFor }: { readonly peer: PeerId } & Pick<TurnQuestion, 'waitsFor'>,
@@ -293,7 +282,7 @@ export async function verdictOnTurn(
     const { reasons } = await verdictOf(asking, () => null);
     return reasons.filter(({ code }) => waitsFor(code));
   }
-  const reasons = await reasonsIn(safety.ask(peer, { waitMs: waitMsOlder }));
+  const reasons = await reasonsIn(safety.ask(peer, { waitMs: waitMsOfTurn }));
   return { reasons: reasons.length > 0 ? reasons : await reasonsIn(safety.askTurn(reserveMs)) };
 }
 

@@ -3,18 +3,15 @@ import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { sealOfStop } from '../catalog/drain-seals.ts';
 import type { Node } from '../node/node.ts';
 import { appliedOf } from '../node/replica/commit.ts';
-import { stateVersionOf } from '../wire/configuration.ts';
-import { isRecorded } from '../wire/features.ts';
 
 const timeoutMs: Ms = 2000;
 
 /** Runs on the leader. Resolves with whether any name has moved after that entry. */
 export async function sealStop(
-  { directory, replica, stores }: Pick<Node, 'directory' | 'replica' | 'stores'>,
+  { replica, stores }: Pick<Node, 'replica' | 'stores'>,
   peer: PeerId,
   afterIndex: LogIndex,
 ): Promise<boolean> {
-  if (!isRecorded(stateVersionOf(directory.configuration()), 'name-allocations')) return false;
   const { stopping } = (await stores.catalog.query('operations', {})).value;
   if (stopping?.peer !== peer) return false;
   const seal = sealOfStop(stopping.version);

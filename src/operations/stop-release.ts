@@ -1,7 +1,7 @@
 /** Commits the release of a stop reservation. The leader does so for a member without a vote. */
 import { hash } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
+import { AgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
@@ -33,14 +33,8 @@ export function createStopRelease(deps: StopReleaseDeps): StopReservationDeps['r
   async function askLeader(version: number): Promise<void> {
     const { leader } = node.leadership.view();
     if (leader === null) throw new AgentError('no-quorum', 'no leader is known');
-    try {
-      await node.mesh.request(leader, stopReleaseRequest, encodeNodeMessage({ version }), {
-        timeoutMs,
-      });
-    } catch (thrown) {
-      // Under a leader before 0.7, the reservation expires.
-      if (asAgentError(thrown).code !== 'not-built') throw thrown;
-    }
+    const body = encodeNodeMessage({ version });
+    await node.mesh.request(leader, stopReleaseRequest, body, { timeoutMs });
   }
 
   node.peers.serve(stopReleaseRequest, 'member', async (from, body) => {

@@ -5,7 +5,6 @@ import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { ContentReads } from '../content/api.ts';
 import type { DaemonServices } from '../fleet/daemon-services.ts';
 import type { MeshReport } from '../health/api.ts';
-import type { Features } from '../node/features.ts';
 import type { Confirm } from '../node/replica/confirmations.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
@@ -82,7 +81,6 @@ export interface CatalogWriter extends CatalogReader {
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   turnOf(name: string): Turn;
-  readonly features: Features;
   /**
    * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they
    * are later. Throws `unavailable` while too few of those are known.

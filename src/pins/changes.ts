@@ -16,7 +16,7 @@ import { commit, idempotencyOf, type Plan, type Propose } from '../node/replica/
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
-import { pinKindOf, temporaryName } from '../wire/pin-kind.ts';
+import { pinKindOf } from '../wire/pin-kind.ts';
 import { isSameRule } from '../wire/pin-rule.ts';
 import type { CatalogReader } from './api.ts';
 import {
@@ -122,15 +122,10 @@ export const pinCountOf = async (deps: CatalogReader, how = localRead): Promise<
 /** `ruled` are the requests and the pins that are to be judged. */
 export async function fleetOf(
   deps: PinDeps,
-  ruled: readonly ({ readonly on?: unknown; readonly name?: unknown } | null)[],
+  ruled: readonly ({ readonly on?: unknown } | null)[],
 ): Promise<Fleet> {
-  const usual = deps.copiesDefault;
-  const needsKind = ruled.some((one) => one?.name === temporaryName);
-  const storesKinds = needsKind && (await deps.features.has('pin-kinds'));
-  if (ruled.every((one) => one?.on === undefined))
-    return { members: [], usual, storesKinds, takesRules: false };
-  const members = await deps.stores().taggedMembers();
-  return { members, usual, storesKinds, takesRules: await deps.features.has('rules') };
+  const hasRule = ruled.some((one) => one?.on !== undefined);
+  return { members: hasRule ? await deps.stores().taggedMembers() : [], usual: deps.copiesDefault };
 }
 
 /** A pin that a name or a share keeps after its removal is no longer public as a pin. */

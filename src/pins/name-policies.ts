@@ -40,7 +40,7 @@ async function withPolicies(
     return planned;
   const ofName = change?.action === 'pin' ? change.ofName : undefined;
   const names = new Set([...holds.names, ...(ofName === undefined ? [] : [ofName])]);
-  if (names.size === 0 || !(await deps.features.has('name-policies'))) return planned;
+  if (names.size === 0) return planned;
   let { min, max } = command;
   let further: SimpleCommand[] = [];
   for (const name of names) {

@@ -3,7 +3,6 @@ import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
 import { type Copies, copiesOf, type PinRequest } from '../catalog/pin-request.ts';
 import { isStoring } from '../replication/plan/observed.ts';
-import { featureRefusal } from '../wire/features.ts';
 import type { Role } from '../wire/member.ts';
 import {
   everywhereMax,
@@ -27,10 +26,6 @@ export interface Fleet {
   readonly members: readonly (Tagged & { readonly role: Role })[];
   /** The copies of a new pin whose request names none. */
   readonly usual: Copies;
-  /** Whether every member honours a rule. */
-  readonly takesRules: boolean;
-  /** Whether every member stores a pin's kind. */
-  readonly storesKinds?: boolean;
 }
 
 /** The existing pin, or the one whose copies and rule a new pin inherits. */
@@ -59,12 +54,11 @@ function checkTerm(term: string, members: Fleet['members']): void {
   );
 }
 
-/** Fields that stay undefined keep their values. Throws `bad-request` or `conflict`. */
+/** Fields that stay undefined keep their values. Throws `bad-request`. */
 export function placementOf(request: RuleRequest, pin: PlacedPin | null, fleet: Fleet): RulePolicy {
   const { min, on, everywhere } = request;
   const { members } = fleet;
   const current: PlacedPin = pin ?? fleet.usual;
-  if (on !== undefined && !fleet.takesRules) throw featureRefusal('rules');
   if (everywhere && request.max !== undefined)
     throw refusal('`everywhere` takes the place of `max`: give one of them');
   for (const term of on ?? []) checkTerm(term, members);

@@ -142,7 +142,7 @@ function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
   const put = pinPut(cid, request, { ...size, expectedVersion }, facts.usual);
   // New labels replace the one that holds the spelling.
   const earlier = labels === undefined ? undefined : pin?.labels[givenLabel];
-  const isNamedLikeUpload = name === temporaryName && !keepsExisting && facts.storesKinds;
+  const isNamedLikeUpload = name === temporaryName && !keepsExisting;
   const marked =
     isNamedLikeUpload || pin?.kind === 'user' ? { ...put, kind: 'user' as const } : put;
   return withGiven(keepsExisting ? unlessPinned(marked) : marked, earlier ?? spelling);

@@ -73,7 +73,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
   function rowOf(peerId: PeerId, pin: PinRecord, known: Known & Source): Row {
     const copy = known.copies.find((one) => one.peerId === peerId);
     const judged = known.states?.find((one) => one.peerId === peerId);
-    // A leader of an older release gives no states.
+    // Only allocated and listed copies have a state.
     const isChecking = judged?.checking ?? copy?.unasked ?? known.gathering;
     const isOpen = !known.leads || (isChecking && pin.allocation.peers.includes(peerId));
     return {

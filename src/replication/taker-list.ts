@@ -13,7 +13,7 @@ const patienceMs: Ms = 100;
 const noTakers: TakersAnswer = { term: 0, takers: [] };
 
 export interface TakerListDeps {
-  /** Gives null if no leader answers. One of an older release never does. */
+  /** Gives null if no leader answers. */
   readonly askLeader: () => Promise<TakersAnswer | null>;
   /** Reads the local catalog, which may be newer than the leader's list. */
   readonly isDraining: (peer: PeerId) => boolean;

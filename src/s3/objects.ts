@@ -13,7 +13,7 @@ import type { FileChange } from '../names/edits.ts';
 import { checkQuotaForGrowth } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
 import { blockLoader } from '../pins/references.ts';
-import { type ObjectInfo, type StoredHeaders, tagsHeader } from '../wire/object-info.ts';
+import type { ObjectInfo, StoredHeaders } from '../wire/object-info.ts';
 import { type BucketDeps, bucketOf, checkWriter, editBucket, type ObjectName } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { checkNewKey, keyFault, noKey, pathOfKey, preconditionFailed } from './rules.ts';
@@ -168,9 +168,6 @@ export async function putFolder(
   checkNewKey(name.key);
   await expectedOf(context, caller, name, conditions);
   const keepsMtime = keptAtMs !== undefined;
-  // Other metadata is accepted while a member runs release 0.5, which drops it: a refusal would
-  // break s3fs.
-  if (keepsMtime || tagsHeader in headers) await context.deps.features.require('folder-tags');
   const wallMs = keptAtMs ?? Date.now();
   const { ifMatch, mustBeNew = false, unchanged } = conditions;
   const change: FileChange = {

@@ -11,7 +11,6 @@ import { asAgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Finding } from '../health/rules/score.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
-import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import { freeBytesOf } from '../system/disk-space.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
@@ -49,12 +48,11 @@ export interface SearchDeps {
   readonly config: IndexConfig;
   readonly dataDir: string;
   readonly catalogDir: string;
-  /** This node's `content.reserveBytes`. It stands in for that of a member of an older release. */
+  /** This node's `content.reserveBytes`. It stands in for a member's that is not known yet. */
   readonly reserveBytes: number;
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
   readonly content: IndexerDeps['content'] & PackContent & PackUpkeepDeps['copies'];
-  readonly features: Features;
   readonly isPaused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
@@ -120,13 +118,13 @@ export function startSearch(deps: SearchDeps): Search {
         onFailure: (error) => deps.onFailure('indexing waits for OpenSearch', error),
       });
 
-  const ownAnswer = async (): Promise<IndexerAnswer> => ({
+  const ownAnswer = (): IndexerAnswer => ({
     model: embedder.isUsable() ? embedder.model : null,
     indexer: indexerVersion,
-    packs: await deps.features.has('search-packs'),
+    packs: true,
   });
   if (config.enabled)
-    node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(await ownAnswer()));
+    node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(ownAnswer()));
 
   const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
   const members = () => node.directory.configuration().members;
@@ -179,8 +177,7 @@ export function startSearch(deps: SearchDeps): Search {
     room,
     packs,
     packStore,
-    mayPack: () => deps.features.has('search-packs'),
-    mayLayer: async () => hasFiles && deps.features.has('search-layers'),
+    mayLayer: hasFiles,
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),

@@ -13,10 +13,10 @@ import { readLock } from '../locks/rows.ts';
 import type { LockRow } from '../locks/rules/changes.ts';
 import type { Monitoring, Point } from '../monitoring/api.ts';
 import type { AuditEntry, AuditLog } from '../node/access/api.ts';
+import { startingError } from '../node/membership/peer-service.ts';
 import type { Node } from '../node/node.ts';
 import { unknownMember } from '../node/replica/unknown-member.ts';
 import { encode } from '../wire/cbor.ts';
-import { startingError } from '../wire/features.ts';
 import type { Certificate } from '../wire/member.ts';
 import {
   decodeMemberAnswer,
@@ -81,16 +81,9 @@ function checkRight(sender: Certificate | null, { type }: MemberQuestion): void 
     );
 }
 
-function relayError(thrown: unknown, member: string, version: string | null): AgentError {
+function relayError(thrown: unknown, member: string): AgentError {
   const { code, message } = asAgentError(thrown);
-  const starting = startingError(member, version, 'member-relay');
-  if (code === 'not-built' && starting !== null) return starting;
-  if (code === 'not-built')
-    return new AgentError(
-      code,
-      `${member} runs a release before 0.7, which answers only on its own port; ` +
-        'upgrade it, or ask on that machine',
-    );
+  if (code === 'not-built') return startingError(member);
   if (code === 'timeout' || code === 'unavailable')
     return new AgentError('unavailable', `${member} does not answer (${message})`);
   return new AgentError(code, `${member}: ${message}`);
@@ -173,7 +166,7 @@ export function createMemberRelay(deps: MemberRelayDeps): MemberRelay {
     if (peer === undefined) throw unknownMember(member, directory.configuration().members);
     if (peer === self) return answerHere(question);
     const answer = await askPeer(peer, question).catch((thrown: unknown) => {
-      throw relayError(thrown, member, deps.node().directory.infoOf(peer).version);
+      throw relayError(thrown, member);
     });
     if (question.type !== 'status') return answer;
     return withUrlsOf(await deps.status(), answer as StatusPage);

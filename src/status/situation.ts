@@ -110,7 +110,7 @@ export function createSituationReader(
       canVote: facts.voters.some(({ peerId, vote }) => peerId === member.peerId && vote !== 'none'),
       record: currentHealthRecordOf(input, member.peerId),
     }));
-    full = fullStoresAfter(full, { members, replication: page.replication }, deps.monoMs());
+    full = fullStoresAfter(full, { members }, deps.monoMs());
     const namesHeldBack = heldBackNames();
     return {
       self: page.node.name,

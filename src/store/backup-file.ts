@@ -122,7 +122,7 @@ export async function* encodeBackup(parts: BackupParts): AsyncGenerator<Uint8Arr
   const catalog = yield* section('C', parts.catalog, createHash('sha256'));
   const blocks =
     parts.blocks === null ? null : yield* section('B', parts.blocks, createHash('sha256'));
-  // Earlier builds require the last two fields. The blocks themselves show which pins are complete.
+  // Release 0.7 requires the last two fields. The blocks themselves show which pins are complete.
   const end = { catalog, blocks, missing: [], missingCount: 0 } satisfies BackupEnd;
   yield seen(encodePart('E', json(end)));
   yield whole.digest();

@@ -4,9 +4,6 @@
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from './command.ts';
-import { releaseOfFeature, stateVersionFor } from './features.ts';
-
-export const addsStateVersion: number = stateVersionFor(releaseOfFeature('shared-adds'));
 
 export type Add = CommandOf<'adds'>['adds'][number];
 

@@ -21,10 +21,7 @@ export const apiTokenText = (id: string, secret: string): string =>
 export const idInToken = (text: string): string | null =>
   /^bwat_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(text)?.[1] ?? null;
 
-/**
- * Releases before 0.4 ignore a row's `only`. They hash the token alone, so they refuse one that is
- * for a name, and can still list and revoke it.
- */
+/** The name is part of the hash, so a row that loses its `only` grants nothing. */
 export const hashedText = (token: string, only: string | null): string =>
   only === null ? token : `only @${only} ${token}`;
 

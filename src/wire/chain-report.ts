@@ -32,7 +32,6 @@ const markSchema = z.object({
   weight: z.number().min(0).optional(),
 });
 
-/** Releases before 0.7 leave out the optional fields, and ignore them. */
 export const chainReportSchema = z.object({
   network: short,
   /** Lotus and Forest may name one network differently, so this CID identifies it. */

@@ -39,10 +39,7 @@ const pinPut = z.looseObject({
   expiresAtMs: z.number().nullable(),
   /** Fields that were left out: a pin that is there keeps its own, a new one takes these. */
   keeps: z.array(z.enum(['name', 'min', 'max', 'labels', 'expiresAtMs'])).optional(),
-  /**
-   * The pin's rule; if absent, a pin that is there keeps its own. Releases before 0.3 would not
-   * store it, so it is sent only when no member runs one.
-   */
+  /** The pin's rule; if absent, a pin that is there keeps its own. */
   on: ruleSchema.optional(),
   /** Needs state version 3. Unlike the other fields, it lasts only until the pin's next change. */
   kind: z.enum(storedKinds).optional(),

@@ -98,7 +98,6 @@ const replication = [
     prepare: z.boolean().optional(),
     /**
      * When `commit` was the cluster's commit index, on the receiver's `clockMs`; null if unknown.
-     * Older versions omit it.
      */
     commitAtMs: anyMs.nullable().optional(),
   }),
@@ -115,7 +114,7 @@ const replication = [
     cannotLead: text.nullable(),
     /** The node's fsync or apply completes nothing while work waits. */
     stalled: z.boolean(),
-    /** The sender's clock, by which the leader dates its commit index. Older versions omit it. */
+    /** The sender's clock, by which the leader dates its commit index. */
     clockMs: anyMs.optional(),
   }),
   z.looseObject({
@@ -197,11 +196,11 @@ const fetching = [
     entries,
     commit: index,
     leader: peer.nullable(),
-    /** How long ago the sender last heard from that leader; older versions omit it. */
+    /** How long ago the sender last heard from that leader. */
     silentMs: z.number().min(0).optional(),
     /**
      * When `commit` was the cluster's commit index, counted from the arrival of the request;
-     * negative if earlier, null if unknown. Older versions omit it.
+     * negative if earlier, null if unknown. A voter's suffix has none.
      */
     commitAfterMs: anyMs.nullable().optional(),
   }),

@@ -20,7 +20,6 @@ export const snapshotSource = z.string().min(1).max(4096);
 const renewalOrder = z.object({
   /** A file or URL; null for the node's usual source. */
   from: snapshotSource.nullable(),
-  /** Releases before 0.7 ignore these two. They always ask a member, and keep no file. */
   fromMember: z.boolean().optional(),
   keep: z.boolean().optional(),
   force: z.boolean(),
@@ -45,7 +44,7 @@ export const daemonRequestSchema = z.discriminatedUnion('type', [
     daemon,
     action: z.enum(daemonActions),
     force: z.boolean(),
-    /** Under the stop reservation. Releases before 0.6 ignore it. */
+    /** Under the stop reservation. */
     inTurn: z.boolean().optional(),
     timeoutMs,
     caller,

@@ -68,7 +68,7 @@ const allocationAdvance = z.looseObject({
   failing: peers,
   /** Those of `stored` that lack damaged files. They count for the edit, but are no copies. */
   withHoles: peers.optional(),
-  /** Holders outside the name's rule, which leave at once. Only release 0.6 lists any. */
+  /** Holders outside the name's rule, which leave at once. Only entries of 0.6 list any. */
   outside: peers,
 });
 

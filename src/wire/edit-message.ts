@@ -1,9 +1,7 @@
-/** The edits of a name and their outcomes, and the request in which release 0.4 passes them on. */
+/** The edits of a name and their outcomes. */
 import { z } from 'zod';
-import { editsMax } from './edit-command.ts';
 import { storedHeadersSchema } from './object-info.ts';
 
-export const editRequest = 'edit';
 export const changesMax = 1000;
 export const editBlocksMax = 4000;
 
@@ -15,10 +13,10 @@ const parents = z.boolean().optional();
 /** The CID that the entry must have; null if it must not exist. */
 const expectedCid = cid.nullable().optional();
 
-/** Something must be at the path. Release 0.4 ignores it. */
+/** Something must be at the path. */
 const mustExist = z.boolean().optional();
 
-/** An object with this ETag passes in place of `expectedCid`. Release 0.5 ignores it. */
+/** An object with this ETag passes in place of `expectedCid`. */
 const orEtag = z.string().max(64).optional();
 
 const flag = z.boolean().optional();
@@ -40,7 +38,6 @@ const treeChange = z.discriminatedUnion('type', [
     path,
     mtime: z.string().max(32),
     mustBeNew: flag,
-    /** Release 0.5 ignores this field and the following ones. */
     headers: storedHeadersSchema.optional(),
     mustExist,
     /** An expected CID would also fail for every write below the folder. */
@@ -90,12 +87,6 @@ export const editSchema = z.object({
 });
 export type Edit = z.infer<typeof editSchema>;
 
-export const editRequestSchema = z.looseObject({
-  name: z.string().max(64),
-  edits: z.array(editSchema).max(editsMax),
-});
-export type EditRequest = z.infer<typeof editRequestSchema>;
-
 const refusalSchema = z.object({
   code: z.string(),
   message: z.string(),
@@ -108,6 +99,3 @@ export const outcomeSchema = z.union([
   refusalSchema,
 ]);
 export type EditOutcome = z.infer<typeof outcomeSchema>;
-
-/** One outcome for each edit. */
-export const editAnswerSchema = z.looseObject({ outcomes: z.array(outcomeSchema).max(editsMax) });

@@ -99,7 +99,7 @@ export type StandInsWanted = z.infer<typeof standInsWantedSchema>;
 export const standInsAnswerSchema = z.looseObject({ peers });
 export type StandInsAnswer = z.infer<typeof standInsAnswerSchema>;
 
-/** Asks an editor to commit no edit of the name for a moment. Release 0.6 refuses the request. */
+/** Asks an editor to commit no edit of the name for a moment. */
 export const turnWantedSchema = z.looseObject({
   name,
   id: z.string().min(1).max(200),

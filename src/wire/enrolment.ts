@@ -46,7 +46,7 @@ export const enrolledSchema = z.looseObject({
   /** The signing key; a master gets it, nobody else. */
   authority: authorityPairSchema.nullable(),
   peers: z.array(z.string().min(1).max(256)).max(64),
-  /** The answering master's. Releases before 0.6 leave it out. */
+  /** The answering master's. */
   setup: setupSchema.optional().catch(undefined),
 });
 export type Enrolled = z.infer<typeof enrolledSchema>;

@@ -1,7 +1,6 @@
 /**
- * Requests to the leader about the federation: a node's ipfs-cluster daemon, the pins that a
- * follower should hold, and the restarts of older releases.
- * Every field has a limit.
+ * Requests to the leader about the federation: a node's ipfs-cluster daemon, and the pins that a
+ * follower should hold. Every field has a limit.
  */
 import { z } from 'zod';
 import { cid, peerId } from './fields.ts';
@@ -48,7 +47,7 @@ const recordedPinSchema = z.looseObject({
 });
 export type RecordedPin = z.infer<typeof recordedPinSchema>;
 
-/** Which of these CIDs does your service list? Releases before 0.7 neither send nor read `pins`. */
+/** Which of these CIDs does your service list? */
 export const pinsetHasSchema = z.looseObject({
   cids: z.array(cid).max(pinsetPageMax),
   pins: z.array(recordedPinSchema).max(pinsetPageMax).optional(),
@@ -60,11 +59,3 @@ export const pinsetHasAnswerSchema = z.looseObject({
   listedBefore: z.array(cid).max(pinsetPageMax).optional(),
 });
 export type PinsetHasAnswer = z.infer<typeof pinsetHasAnswerSchema>;
-
-/** Releases up to 0.6: how far a member is with a restart, of which the leader allows one. */
-export const restartTurnRequest = 'restart-turn';
-export const restartTurnSchema = z.looseObject({ step: z.enum(['wanted', 'begun', 'done']) });
-export type RestartLockRequest = z.infer<typeof restartTurnSchema>;
-
-export const restartTurnAnswerSchema = z.looseObject({ given: z.boolean() });
-export type RestartLockAnswer = z.infer<typeof restartTurnAnswerSchema>;

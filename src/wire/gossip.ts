@@ -31,6 +31,7 @@ export const memberGossipSchema = z.looseObject({
     .looseObject({
       peerId,
       addresses: z.array(address).max(16),
+      /** Without it, a member of release 0.7 would dial with a protocol that is gone. */
       tls: z.boolean().optional(),
       onDemand: z.boolean().optional(),
       callers: z.array(z.string().max(callerIdCharacters)).max(callersMax).optional(),

@@ -1,7 +1,6 @@
 /**
  * The health record that a node gossips: its score with reasons and components, its machine, its
- * daemons, and the peers that it cannot reach. Its size does not grow with the cluster. Fields that
- * older versions omit get neutral defaults.
+ * daemons, and the peers that it cannot reach. Its size does not grow with the cluster.
  */
 import { z } from 'zod';
 import { severities } from './alert-rules.ts';
@@ -42,7 +41,7 @@ export const resourcesSchema = z.looseObject({
   load: z.array(z.number()).length(3),
   /** null where no driver tells. */
   gpu: gpuSchema.nullable(),
-  /** The machine's cores and memory. Release 0.1.0 leaves it out. */
+  /** The machine's cores and memory. */
   capacity: z.object({ cores: z.int().min(0), memoryBytes: bytes }).optional(),
 });
 export type Resources = z.infer<typeof resourcesSchema>;
@@ -111,13 +110,13 @@ export const healthGossipSchema = z.looseObject({
   notDialledBy: z.array(z.string().min(1).max(128)).max(8).optional(),
   /** The running voters to which this voter has long had no link. Left out if there is none. */
   unlinked: namedVoters,
-  /** The voters and standbys whose link to this voter loses full-sized packets. Since 0.7. */
+  /** The voters and standbys whose link to this voter loses full-sized packets. */
   narrow: namedVoters,
-  /** In the leader's record: the running voters that have long stored no entry. Since 0.7. */
+  /** In the leader's record: the running voters that have long stored no entry. */
   stalledVoters: namedVoters,
-  /** Left out by nodes that do not vote, and by releases before 0.5. */
+  /** Left out by nodes that do not vote. */
   voterLinks: voterLinksSchema.optional(),
-  /** The private network's keys in force, by fingerprint; an older program doesn't say. */
+  /** The private network's keys in force, by fingerprint. */
   networkKeys: z
     .looseObject({
       accepts: z.array(fingerprintSchema).max(networkKeysMax),
@@ -126,9 +125,9 @@ export const healthGossipSchema = z.looseObject({
       file: z.string().max(256).nullable(),
     })
     .optional(),
-  /** Numbers for the alert rules and the history, by name. Release 0.1.0 leaves them out. */
+  /** Numbers for the alert rules and the history, by name. */
   figures: z.record(short, z.number()).optional(),
-  /** The node's public gateway, if it runs one. Releases before 0.4.0 leave it out. */
+  /** The node's public gateway, if it runs one. */
   gateway: z
     .object({
       url: z.url({ protocol: /^https?$/ }).max(300),
@@ -136,11 +135,10 @@ export const healthGossipSchema = z.looseObject({
     })
     .optional()
     .catch(undefined),
-  /** Releases before 0.6 leave it out. */
   setup: setupSchema.optional().catch(undefined),
   /** Those to which the leader may have it send. Left out if there is none. Since 0.8. */
   receivers: z.array(receiverSchema).max(16).optional().catch(undefined),
-  /** Left out without a running Filecoin node, and by releases before 0.6. */
+  /** Left out without a running Filecoin node. */
   chain: chainReportSchema.optional().catch(undefined),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),

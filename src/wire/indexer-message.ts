@@ -6,9 +6,9 @@ export const indexerRequest = 'search.indexer';
 export const indexerAnswerSchema = z.looseObject({
   /** The model that the node can embed with now. */
   model: z.string().max(200).nullable(),
-  /** The version of its extraction. Release 0.2.0, which has version 1, leaves it out. */
-  indexer: z.int().optional(),
-  /** The node stores results in packs, since no member can go back to a release without them. */
+  /** The version of its extraction. */
+  indexer: z.int(),
+  /** A leader of release 0.7 has results packed only if every node says so. */
   packs: z.boolean().optional(),
 });
 export type IndexerAnswer = z.infer<typeof indexerAnswerSchema>;

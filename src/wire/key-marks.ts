@@ -1,7 +1,7 @@
 /**
  * What a rotated network key says of itself. Its first 24 bytes are random, and the rest are two
  * marks of 4 bytes, each a hash of those bytes and a statement. So the statements take effect with
- * the key, and the log needs no entry that older releases would not apply. To them it is any key.
+ * the key, and need no entry in the log.
  */
 import { createHmac, hash } from 'node:crypto';
 import type { PeerId } from '../base/brand.ts';

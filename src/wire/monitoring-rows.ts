@@ -86,7 +86,6 @@ export const monitoringRowSchemas = {
       .looseObject({ sinceMs: wallMs, only: z.array(z.string()).nullable() })
       .nullable()
       .catch(null),
-    /** Release 0.5 keeps and ignores it. */
     targets: listOf(targetCondition),
     /** Hashes of the paths that have had a target. Release 0.7 keeps and ignores it. */
     paths: z.array(z.string()).optional().catch(undefined),

@@ -14,8 +14,6 @@ import type {
   ClusterDaemonAnswer,
   PinsetAnswer,
   PinsetRequest,
-  RestartLockAnswer,
-  RestartLockRequest,
 } from './federation-message.ts';
 import { cid, hex32, peerId } from './fields.ts';
 import type { IndexerAnswer } from './indexer-message.ts';
@@ -97,7 +95,7 @@ export const pinStatusSchema = z.object({
   bytesTotal: z.number().min(0).nullable(),
   blocks: z.int().min(0),
   lastError: z.string().max(1024).nullable(),
-  /** What a running attempt does on the IPFS network. Releases before 0.5 leave it out. */
+  /** What a running attempt does on the IPFS network. */
   source: z.string().max(128).optional(),
   /** The copy is not complete, but all of it is synced apart from the holes of its request. */
   lacksOnlyHoles: z.boolean().optional(),
@@ -174,19 +172,16 @@ export const reportSchema = z.looseObject({
   garbageForMs: z.number().min(0).optional(),
   /** The states that the node would drop. Every report lists them all; absent if there are none. */
   lastStates: z.array(lastStateSchema).max(lastStatesMax).optional(),
-  /** More of them, which a move has left. Release 0.6 would release those on the move's copies. */
+  /** More of them, which a move has left. */
   leftStates: z.array(lastStateSchema).max(lastStatesMax).optional(),
   /** Whether this node has an engine that can hold copies now. */
   holdsContent: z.boolean(),
   /**
-   * Present if the report lists only exceptions: the node holds every copy that was allocated to it
-   * up to this log index, apart from the listed ones. null while it cannot vouch for that.
+   * The node holds every copy that was allocated to it up to this log index, apart from the listed
+   * ones. null while it cannot vouch for that. Absent before the last part of a full report.
    */
   through: z.int().min(0).nullable().optional(),
-  /**
-   * Says more than `through`, which leaders of release 0.2.0 read. Absent in the reports of older
-   * nodes. A state of a later release is read as absent.
-   */
+  /** Says more than `through`. A state of a later release is read as absent. */
   state: holderStateSchema.optional().catch(undefined),
 });
 export type Report = z.infer<typeof reportSchema>;
@@ -257,7 +252,7 @@ export const reportAnswerSchema = z.looseObject({
   summary: summarySchema.nullable().default(null),
   /** The reporting node is flapping; for this long it should lead only as a last resort. */
   flapsForMs: z.number().min(0).default(0),
-  /** This leader accepts reports by exception. Older ones need a list of all copies. */
+  /** Without it, a member of release 0.7 would list all its copies. */
   byException: z.boolean().optional(),
 });
 export type ReportAnswer = z.infer<typeof reportAnswerSchema>;
@@ -294,7 +289,7 @@ export const copiesAnswerSchema = z.looseObject({
             }),
           )
           .max(1000),
-        /** The state of each allocated or listed copy. Older leaders omit it. */
+        /** The state of each allocated or listed copy. */
         states: z
           .array(
             z.looseObject({
@@ -307,7 +302,7 @@ export const copiesAnswerSchema = z.looseObject({
           )
           .max(1000)
           .optional(),
-        /** Why it lacks copies, if it does. Older leaders omit it. */
+        /** Why it lacks copies, if it does. */
         why: z.string().max(2048).optional(),
       }),
     )
@@ -326,7 +321,7 @@ export type Gaps = z.infer<typeof gapsSchema>;
 export const gapsAnswerSchema = z.looseObject({
   pins: z.array(z.looseObject({ cid, peers: z.array(peerId).max(1000) })).max(1000),
   next: cid.nullable(),
-  /** On the first page, since 0.7: every busy name, with its holders that are far behind. */
+  /** On the first page: every busy name, with its holders that are far behind. */
   names: z
     .array(z.looseObject({ name: z.string().max(64), peers: z.array(peerId).max(1000) }))
     .max(10_000)
@@ -388,7 +383,7 @@ export const orderSchema = z.looseObject({
   order: z.discriminatedUnion('type', [
     /** Sync with the catalog now: these pins are allocated to the receiver. */
     z.looseObject({ type: z.literal('hurry'), cids: z.array(cid).max(1000) }),
-    /** Prove that you hold this block of the DAG. */
+    /** Prove that you hold this block of the DAG. Only a leader of release 0.7 asks that. */
     z.looseObject({
       type: z.literal('challenge'),
       cid,
@@ -400,9 +395,7 @@ export const orderSchema = z.looseObject({
       type: z.literal('challenges'),
       picks: z.array(z.looseObject({ cid, pick: z.int().min(0) })).max(challengesMax),
       nonce: z.string().min(16).max(128),
-      /**
-       * Count the blocks with their repeats, which needs no list. Releases up to 0.3.0 ignore it.
-       */
+      /** Count the blocks with their repeats. A leader of release 0.7 may ask without it. */
       descends: z.boolean().optional(),
     }),
     /** Read and hash every block of the DAG again. */
@@ -456,7 +449,7 @@ export const dialBackRequest = 'health.dial-back';
 export const dialBackAnswerSchema = z.looseObject({ reached: z.boolean() });
 export type DialBackAnswer = z.infer<typeof dialBackAnswerSchema>;
 
-/** What does your wall clock show? Releases before 0.5 do not answer. */
+/** What does your wall clock show? */
 export const timeRequest = 'trust.time';
 export const timeAnswerSchema = z.looseObject({ wallMs: z.number() });
 type TimeAnswer = z.infer<typeof timeAnswerSchema>;
@@ -498,9 +491,7 @@ export function encodeNodeMessage(
     | ClusterDaemon
     | ClusterDaemonAnswer
     | PinsetRequest
-    | PinsetAnswer
-    | RestartLockRequest
-    | RestartLockAnswer,
+    | PinsetAnswer,
 ): Uint8Array {
   return encodeCbor(value);
 }

@@ -22,10 +22,7 @@ export type Checksum = z.infer<typeof checksumSchema>;
 export const storedHeadersSchema = z.record(z.string(), z.string());
 export type StoredHeaders = z.infer<typeof storedHeadersSchema>;
 
-/**
- * The tags are one of the stored headers, as a URL's query. Release 0.5 never sends it, but keeps
- * it when it completes an upload or copies an object with its metadata.
- */
+/** The tags are one of the stored headers, as a URL's query. */
 export const tagsHeader = 'x-amz-tagging';
 
 export const objectInfoSchema = z.object({

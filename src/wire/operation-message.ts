@@ -25,11 +25,11 @@ export const safetySchema = z.looseObject({
   peer: peerId,
   /** Reserves the stop for this long if it is safe; absent: only checks. */
   reserveMs: z.number().min(1).max(stopTurnMsMax).optional(),
-  /** The agent stays, so only another reservation is a reason. Leaders before 0.6 check all. */
+  /** The agent stays, so only another reservation is a reason. */
   turnOnly: z.boolean().optional(),
   /** With `turnOnly`: the member has the turn already, and needs it for longer. */
   prolongs: z.boolean().optional(),
-  /** With `turnOnly`: the member has no vote, and will send `stop-release`. Since 0.7. */
+  /** With `turnOnly`: the member has no vote, and will send `stop-release`. */
   releasedByLeader: z.boolean().optional(),
   /** That writes would fail is no reason. Since 0.8. */
   allowDowntime: z.boolean().optional(),
@@ -94,7 +94,7 @@ export const leaveRequest = 'leave';
 export const leaveSchema = z.looseObject({
   /** The person who asks, for the log. */
   by: z.string().max(128),
-  /** false: leave only if no pin depends on it. Older versions omit it and check beforehand. */
+  /** false: leave only if no pin depends on it. */
   force: z.boolean().optional(),
   keepKey: z.boolean().optional(),
 });

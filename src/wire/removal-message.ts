@@ -1,4 +1,4 @@
-/** The request with which a node asks a voter whether it was removed. Since release 0.7. */
+/** The request with which a node asks a voter whether it was removed. */
 import { z } from 'zod';
 
 export const removalRequest = 'removal';

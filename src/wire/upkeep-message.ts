@@ -12,9 +12,9 @@ export const upkeepRequestSchema = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('retry'), cid: cid.nullable() }),
   /** Delete the blocks that no copy needs. Only a master may ask for `inUsersKubo`. */
   z.looseObject({ type: z.literal('collect'), inUsersKubo: z.boolean() }),
-  /** Measure what these versions of a name, newest first, add to the first. Since 0.6. */
+  /** Measure what these versions of a name, newest first, add to the first. */
   z.looseObject({ type: z.literal('old-versions'), cids: z.array(cid).max(1000) }),
-  /** Find the paths of this pin that need a block which no running node has. Since 0.6. */
+  /** Find the paths of this pin that need a block which no running node has. */
   z.looseObject({ type: z.literal('lost-paths'), cid, withinMs: z.int().min(0).max(20_000) }),
 ]);
 export type UpkeepRequest = z.infer<typeof upkeepRequestSchema>;

@@ -18,7 +18,7 @@ export interface EventText {
   readonly level: Level;
 }
 
-/** What a page of `GET /v1/events` says about its events. Older agents say nothing. */
+/** What a page of `GET /v1/events` says about its events. */
 export interface EventNames {
   readonly node?: string | undefined;
   readonly names?: Readonly<Record<string, string>> | undefined;

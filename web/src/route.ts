@@ -12,11 +12,7 @@ export function goTo(page: string, params: Params = {}): void {
 
 function placeOf(hash: string): { readonly page: string; readonly params: Params } {
   const [page = '', search = ''] = hash.slice(2).split('?');
-  const params = Object.fromEntries(new URLSearchParams(search));
-  if (page !== 'content') return { page, params };
-  // Before release 0.4 the pins had a page of their own, and bookmarks still lead there.
-  const { cid: pin, ...filter } = params;
-  return { page: 'files', params: pin === undefined ? { ...filter, view: 'copies' } : { pin } };
+  return { page, params: Object.fromEntries(new URLSearchParams(search)) };
 }
 
 export function useRoute(): { readonly page: string; readonly params: Params } {

@@ -15,7 +15,6 @@ import type { Claim } from '../../daemons/kubo/kubo-claim.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Config } from '../../node/config/config.ts';
 import { contentWarnings } from '../../node/config/warnings.ts';
-import type { Features } from '../../node/features.ts';
 import { listenOf } from '../../node/membership/membership.ts';
 import type { Node } from '../../node/node.ts';
 import { databaseRoom } from '../../node/replica/snapshot-transfer.ts';
@@ -25,7 +24,7 @@ import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { Context } from '../context.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
-const settingsCheckMs = 2000;
+const roleCheckMs = 2000;
 
 /**
  * The announced mesh addresses with the content port. A random port can't be forwarded, so none.
@@ -85,7 +84,6 @@ async function recoverFailed(daemons: Pick<Daemons, 'one'>, isEngine: boolean): 
 export interface NodeEngineDeps extends Pick<Context, 'config' | 'folder' | 'event' | 'onFailure'> {
   readonly node: Pick<Node, 'networkKeys' | 'member' | 'directory' | 'certificate'>;
   readonly daemons: Pick<Daemons, 'one' | 'notePin' | 'noteCall'>;
-  readonly features: Features;
   readonly onKubo: (link: KuboLink) => void;
   readonly members: MemberFacts;
 }
@@ -117,7 +115,6 @@ export function createNodeEngine(
     storeBytesMax,
     gateways,
     ipfsNetwork: { ...config.ipfsNetwork, dir: join(config.data, 'ipfs-network', 'blocks') },
-    format: 2,
     kubo: hasKubo ? kuboOptions() : undefined,
   };
   const thread = createEmbeddedEngine(
@@ -140,24 +137,22 @@ export function createNodeEngine(
   // The members fetch from a leecher's kubo, so they need their links to it.
   const resting = isLeecher() && !hasKubo ? createRestingEngine(thread, report, options) : null;
   const own = resting ?? thread;
-  const settings = createReconcileLoop({
-    name: 'apply-store-settings',
-    periodMs: settingsCheckMs,
+  const promotion = createReconcileLoop({
+    name: 'promote-resting-store',
+    periodMs: roleCheckMs,
     run: async () => {
-      if (await deps.features.has('block-links')) thread.setFormat(4);
-      else thread.setFormat((await deps.features.has('block-rows')) ? 3 : 2);
       if (!isLeecher()) await resting?.promote();
     },
-    onFailure: (error) => deps.onFailure("the store's settings were not applied", error),
+    onFailure: (error) => deps.onFailure('the store did not start for the new role', error),
   });
   const engine: ContentEngine = {
     ...own,
     start: () => {
-      node.directory.onChange(settings.trigger);
-      settings.start();
+      node.directory.onChange(promotion.trigger);
+      promotion.start();
       return own.start();
     },
-    stop: async () => void (await Promise.all([settings.stop(), own.stop()])),
+    stop: async () => void (await Promise.all([promotion.stop(), own.stop()])),
   };
   if (!hasKubo) return engine;
 

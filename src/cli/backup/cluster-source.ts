@@ -2,7 +2,6 @@
 import type { BackupSource } from '../../backup/make-snapshot.ts';
 import { mayPass } from '../../client/failure-rules.ts';
 import { type Client, ClientError } from '../../client/index.ts';
-import { ExitError } from '../exit-code.ts';
 import { download } from './file-backup.ts';
 import { withHold } from './hold.ts';
 
@@ -10,9 +9,7 @@ const isTransient = (thrown: unknown): boolean => thrown instanceof ClientError 
 
 /** Without a leader no copy is dropped, and a backup in an outage is worth the most. */
 function unlessPassing(thrown: unknown): void {
-  if (isTransient(thrown)) return;
-  if (!(thrown instanceof ClientError) || thrown.code !== 'not-found') throw thrown;
-  throw new ExitError('not built', 'a backup to a target needs agents of release 0.5 or later');
+  if (!isTransient(thrown)) throw thrown;
 }
 
 export const withClusterSource = <T>(

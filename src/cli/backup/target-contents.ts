@@ -35,7 +35,7 @@ export interface Restoring extends Unlocked {
 export const damageText = ({ target }: Repository, problems: readonly string[]): string =>
   `${target.shown} is damaged: ${firstOf(problems, 3)}`;
 
-/** Resolves with false if it is not recorded, as by an agent of release 0.5. */
+/** Resolves with false if it is not recorded. */
 export function recordCondition(
   client: Client,
   repository: Repository,

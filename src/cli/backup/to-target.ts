@@ -12,7 +12,7 @@ import { isComplete } from '../../backup/snapshots.ts';
 import { withContents } from '../../backup/stored-dags.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
-import { type Client, ClientError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
 import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
@@ -116,15 +116,8 @@ async function record(
 ): Promise<string | null> {
   if (!isComplete(manifest))
     return `the snapshot is incomplete: ${lackOf(manifest)}. The rest is in it`;
-  const body = { snapshot: manifest.id, tookMs, only };
-  const recording = client
-    .recordBackup({ body: { ...body, targetId } })
-    .catch((thrown: unknown) => {
-      if (!(thrown instanceof ClientError) || thrown.code !== 'bad-request') throw thrown;
-      // An agent of release 0.5 refuses the field.
-      return client.recordBackup({ body });
-    });
-  return recording.then(
+  const body = { snapshot: manifest.id, tookMs, only, targetId };
+  return client.recordBackup({ body }).then(
     () => null,
     (thrown: unknown) => `the snapshot is complete, but was not recorded: ${errorText(thrown)}`,
   );

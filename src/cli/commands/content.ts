@@ -165,7 +165,6 @@ async function store(
     send: (wait) => send({ ...how, wait }),
     find: pinOfUpload(client, name ?? pinNameOf(path), isSending),
   }).finally(progress.end);
-  // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
   if (added.renamedFrom !== undefined) {
     const names = clean(`'${added.renamedFrom}' and '${added.name}'`);

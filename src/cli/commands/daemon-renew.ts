@@ -28,7 +28,6 @@ async function order(context: Context, node: Node, keep: boolean): Promise<Daemo
   const from = options.from as string | undefined;
   const body = {
     from: from === undefined || from.includes('://') ? from : resolve(from),
-    // The agent of an earlier release refuses these two fields.
     ...(options.fromMember === true && { fromMember: true }),
     ...(keep && { keep }),
     force: options.force === true,

@@ -124,10 +124,9 @@ async function eventsOfOne(context: Context, options: Options): Promise<void> {
   await follow(options, { ask, from, show, mayPass: passes, onLost, isWanted: () => true });
 }
 
-/** A member may be down, of an older release or just removed, and the others still count. */
+/** A member may be down or just removed, and the others still count. */
 const isOfOneMember = (thrown: unknown): boolean =>
-  passes(thrown) ||
-  (thrown instanceof ClientError && ['not-built', 'not-found'].includes(thrown.code));
+  passes(thrown) || (thrown instanceof ClientError && thrown.code === 'not-found');
 
 /** With `--json`, the line has the form of a failure, and so can't be taken for an event. */
 function reportMissing({ io, json, options }: Context, node: string, thrown: unknown): void {

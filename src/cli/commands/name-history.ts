@@ -1,8 +1,7 @@
 /** The `name history` command: the versions of a name, or of one file or folder in it. */
-import type { Client, NameHistory } from '../../client/index.ts';
+import type { NameHistory } from '../../client/index.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import type { Context } from '../command.ts';
-import { ifRefused } from '../listings.ts';
 import { shellArgument } from '../program-name.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
@@ -67,18 +66,11 @@ function adviceOn({ name, versions }: NameHistory, path: string): string {
   return wrapText(`To put version ${earlier.version} back: ${command}\n`);
 }
 
-/** Agents before release 0.5 can't say what changed. */
-const withChanges = (client: Client, name: string): Promise<NameHistory> =>
-  client
-    .getNameHistory({ name, path: '/' })
-    .catch(ifRefused(() => client.getNameHistory({ name })));
-
 export async function history(context: Context): Promise<void> {
   const { client, io, args, json, print } = context;
   const { name = '', path = '' } = nameReferenceOf(`@${args[0]?.replace(/^@/, '')}`) ?? {};
-  const answer = await (path === '' && !json
-    ? withChanges(client, name)
-    : client.getNameHistory({ name, path: path || undefined }));
+  // For a path, the answer says what has changed.
+  const answer = await client.getNameHistory({ name, path: path || (json ? undefined : '/') });
   const below = path.replace(/\/+$/, '');
   warnIfStale(context, [answer.staleMs]);
   print(answer, () =>

@@ -1,7 +1,6 @@
 /** The `network-key` commands: rotate the private network's key and show each member's progress. */
 
 import type { Command } from 'commander';
-import { listOf } from '../../base/words.ts';
 import type { NetworkKeys } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
@@ -34,12 +33,10 @@ function stateText({ keys, members, next }: NetworkKeys): string {
   )}`;
 }
 
-function rotationText({ secretKeptFor }: NetworkKeys): string {
-  const secret = secretKeptFor
-    ? `ipfs-cluster keeps its secret until you upgrade ${listOf(secretKeptFor)} and rotate again.`
-    : 'So do managed ipfs-cluster peers, with a new secret.';
+function rotationText(): string {
   return wrapText(
-    `\nOnce members send the new key, managed private kubos restart with it in turn. ${secret} ` +
+    '\nOnce members send the new key, managed private kubos restart with it in turn. ' +
+      'So do managed ipfs-cluster peers, with a new secret. ' +
       'Until then, whoever has the old key can read from them. ' +
       `\`${programText()} daemon ls --all\` shows the pending restarts. ` +
       'A kubo on the public network serves anybody who knows a CID.\n',
@@ -51,7 +48,7 @@ async function step({ client, options, print }: Context, which: Step): Promise<v
   const force = options.force === true ? { force: true } : {};
   const body = { owner: userAtHost(), ...force };
   const state = await client[which]({ body });
-  print(state, () => stateText(state) + (which === 'addNetworkKey' ? rotationText(state) : ''));
+  print(state, () => stateText(state) + (which === 'addNetworkKey' ? rotationText() : ''));
 }
 
 export function addNetworkKeyCommands(program: Command, act: Act): void {

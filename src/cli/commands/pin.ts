@@ -35,8 +35,8 @@ const pinnedMsMax = 3000;
 
 const cidHelp = 'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL';
 
-/** The CID as it was given, if that is another spelling. Release 0.1.0 does not send it. */
-const spellingOf = ({ cid, given = cid }: Pin): string | null => (given === cid ? null : given);
+/** The CID as it was given, if that is another spelling. */
+const spellingOf = ({ cid, given }: Pin): string | null => (given === cid ? null : given);
 
 /** The CID as it was written, which the agent keeps for listings, and its path. */
 function asGiven(text: string): string {
@@ -48,7 +48,6 @@ function asGiven(text: string): string {
 /** The expiry is sent as a duration, because this machine's clock may be wrong. */
 const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
 
-/** A flag that is not set is left out, since agents of release 0.1.0 refuse some. */
 type Flags = { readonly confirmMany?: true; readonly index?: true };
 
 /** The names of the nodes that have a verified copy. */

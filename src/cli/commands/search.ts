@@ -126,15 +126,11 @@ export function indexingText(
     ],
     [['FAILED', 'WHY'], problems(report.failures)],
     [['TO BE RETRIED', 'WHY'], problems(report.retrying)],
-    // An agent of an earlier release may lack these two lists.
     [
       ['WITHOUT TEXT', 'WHY'],
-      report.filesWithoutText?.map((one) => [namedPlaceOf(one), one.reason]) ?? [],
+      report.filesWithoutText.map((one) => [namedPlaceOf(one), one.reason]),
     ],
-    [
-      ['PARTLY READ', 'WHY'],
-      report.filesPartlyRead?.map((one) => [namedPlaceOf(one), one.reason]) ?? [],
-    ],
+    [['PARTLY READ', 'WHY'], report.filesPartlyRead.map((one) => [namedPlaceOf(one), one.reason])],
     [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
   );
   return [`${lines.join('\n')}\n`, ...filled].join('\n');

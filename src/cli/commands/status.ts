@@ -151,7 +151,6 @@ function changesText({ mode, degradedReason, incidents = [] }: Status): string {
   return codes.includes('writes-refused') ? 'refused for some names: see above' : 'accepted';
 }
 
-/** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {
   const { cluster, node, election, log, replication } = page;
   const leads = election.leader
@@ -231,13 +230,7 @@ async function leaderlessText(client: Client | null, { reason }: Leadership): Pr
 
 async function statusOf({ client, options }: Context): Promise<Status> {
   const { node, check } = options as { node?: string; check?: true };
-  const page = await client.getStatus({ node }, check && { timeoutMs: checkMsMax });
-  // Releases before 0.7 ignore the parameter.
-  if (node === undefined || page.node.name === node) return page;
-  throw new ExitError(
-    'not built',
-    `${page.node.name} runs ${page.node.version}, which can't ask ${node}`,
-  );
+  return client.getStatus({ node }, check && { timeoutMs: checkMsMax });
 }
 
 function printCheck(check: Check, io: Io, json: boolean): number {

@@ -189,7 +189,7 @@ export function addUpkeepCommands(program: Command, pin: Command, act: Act): voi
     .command('reencode')
     .description('add the malformed large files that doctor lists again, so that kubo reads them')
     .argument('[cid]', "CID or a pin's name (default: all pins)")
-    .action(act(async (context) => (await import('../legacy/reencode.ts')).reencode(context)));
+    .action(act(async (context) => (await import('../malformed/reencode.ts')).reencode(context)));
   program
     .command('usage')
     .description('show what each node stores and runs, when it will be full, and totals by label')

@@ -102,7 +102,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
         const dataFolder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
         let folder = dataFolder;
         while (!existsSync(folder)) folder = dirname(folder);
-        const { checkEncoding } = await import('../legacy/malformed-pins.ts');
+        const { checkEncoding } = await import('../malformed/malformed-pins.ts');
         const listening = { tcp: listeningPorts(), udp: listeningPorts('udp') };
         const listing = client.listDaemons().catch(() => null);
         const [machine, cluster, encoding, page, listed] = await Promise.all([
@@ -124,7 +124,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
         const untold = findings.filter((finding) => !isToldBy(incidents ?? [], finding));
         print(
           { problems, findings, incidents },
-          () => incidentsText(incidents) + findingsText(untold),
+          () => (incidents ? incidentsText(incidents) : '') + findingsText(untold),
         );
         if (page?.degradedReason === 'no-quorum') exit(exitCodes['no leader']);
       }),

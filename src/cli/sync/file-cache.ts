@@ -4,7 +4,7 @@
  * cluster has. Losing it only costs time.
  */
 import { hash } from 'node:crypto';
-import { mkdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, realpath, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { decode as decodeCbor, encode } from 'cborg';
@@ -64,6 +64,4 @@ export async function writeCache(file: string | null, cache: FileCache): Promise
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   await writeFile(draft, [checksumOf(body), body], { mode: 0o600 });
   await rename(draft, file);
-  // Releases before 0.5 kept their cache there.
-  await rm(`${file}.json`, { force: true });
 }

@@ -10,7 +10,7 @@ import { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
-import { mendSizes } from './legacy/malformed-sizes.ts';
+import { mendSizes } from './malformed/malformed-sizes.ts';
 
 export type Source = Parameters<typeof exporter>[1];
 export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;

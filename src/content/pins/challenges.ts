@@ -7,7 +7,7 @@ import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
 import type { CompleteDeps } from './complete-pin.ts';
-import { listDag } from './legacy/list-dag.ts';
+import { type ListDeps, listDag } from './list-dag.ts';
 import { type PinRow, pinnedRow } from './pin-table.ts';
 
 const nonceCharsMax = 1024;
@@ -38,7 +38,9 @@ function checkChallenge(field: string, number: number, nonce: string): void {
     throw new AgentError('bad-request', `nonce is not 1 to ${nonceCharsMax} characters`);
 }
 
-export function createChallenges(deps: CompleteDeps): Pick<PlainOperations, 'challenge' | 'prove'> {
+export function createChallenges(
+  deps: CompleteDeps & ListDeps,
+): Pick<PlainOperations, 'challenge' | 'prove'> {
   const { table, links, verifiedBlocks } = deps;
 
   async function proofOf(cid: CidText, key: BlockKey, nonce: string): Promise<string> {
@@ -48,9 +50,8 @@ export function createChallenges(deps: CompleteDeps): Pick<PlainOperations, 'cha
     return createHash('sha256').update(nonce).update(bytes).digest('hex');
   }
 
-  /** The block at this index of the pin's list, as releases up to 0.3.0 count. */
+  /** The block at this index of `listDag`. */
   async function listedKey(row: PinRow, index: number): Promise<BlockKey | null> {
-    if (table.lists.areKept()) return table.lists.blockAt(row.id, index);
     const root = table.linkedRoot(row.id);
     // Without repeats, the list has the order of the tree.
     if (root?.weight === row.blocks) return index < row.blocks ? descend(links, root, index) : null;
@@ -61,7 +62,7 @@ export function createChallenges(deps: CompleteDeps): Pick<PlainOperations, 'cha
     challenge: async (cid, pick, nonce) => {
       checkChallenge('pick', pick, nonce);
       const root = table.linkedRoot(pinnedRow(table, cid).id);
-      if (root === null) throw new AgentError('conflict', `the links of ${cid} are not read yet`);
+      if (root === null) throw new AgentError('not-found', `${cid} has lost its root`);
       return proofOf(cid, await descend(links, root, pick % root.weight), nonce);
     },
     prove: async (cid, blockIndex, nonce) => {

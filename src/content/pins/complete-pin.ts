@@ -3,14 +3,11 @@
 import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { DagTrace, TraceDeps } from './dag-trace.ts';
-import type { ListDeps } from './legacy/list-dag.ts';
-import { listDag } from './legacy/list-dag.ts';
 import type { PinRow, PinTable } from './pin-table.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 export interface CompleteDeps extends TraceDeps {
   readonly table: PinTable;
-  readonly store: TraceDeps['store'] & ListDeps['store'];
   readonly verifiedBlocks: VerifiedBlocks;
 }
 
@@ -22,7 +19,6 @@ export async function completePin(
 ): Promise<void> {
   const { table, verifiedBlocks } = deps;
   assert(trace.broken.length === 0, 'a complete pin has no holes');
-  if (table.lists.areKept()) await table.lists.write(id, await listDag(trace.root, deps));
   const keys = trace.nodes.map(({ key }) => key);
   await verifiedBlocks.whileIntact(keys, () => table.complete(id, trace, nowMs));
 }

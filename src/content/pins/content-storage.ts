@@ -55,20 +55,19 @@ function openBoth(
 export function openStorage(
   /** `files` keeps the blocks' bytes somewhere other than in files. */
   deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
-  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax' | 'format'>,
+  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax'>,
 ) {
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-  const { storeBytesMax = null, format = 4 } = options;
+  const { storeBytesMax = null } = options;
   const monoMs = (): number => performance.now();
   const blocksDir = deps.files === undefined ? blockFoldersOf(options.dir).blocks : options.dir;
   const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(blocksDir);
   const isOutOfInodes = (): boolean => lacksInodes(blocksDir);
   const { tables, opened, replaced } = openBoth(
-    () => openContentDb(options.dir, format < 4),
+    () => openContentDb(options.dir),
     (db) => (deps.files === undefined ? openLocalStore({ db, diskFree }, options.dir) : null),
   );
   const local = opened?.local ?? null;
-  local?.setWritesRows(format >= 3);
   const close = (): void => {
     local?.close();
     tables.close();

@@ -25,8 +25,6 @@ export interface DagTrace {
   readonly rootId: NodeId;
   /** Each comes after its children. */
   readonly nodes: readonly NewNode[];
-  /** The stamp that the new nodes get. The others have at least this one. */
-  readonly stamp: number;
   /** The whole nodes at which the trace stopped. */
   readonly whole: readonly NodeFigures[];
   /** The DAG's distinct blocks; null if some lie below those nodes. */
@@ -53,8 +51,6 @@ export interface TraceOptions {
   /** Links that are not followed, unless they lead to a whole node. */
   readonly holes?: ReadonlySet<WalkKey> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** @default the floor of `links` */
-  readonly stamp?: number;
 }
 
 /** A node whose children are being visited. */
@@ -80,7 +76,8 @@ export async function traceDag(
   root: CID,
   options: TraceOptions,
 ): Promise<DagTrace> {
-  const { gcLease, skipped, stamp = links.floor() } = options;
+  const { gcLease, skipped } = options;
+  const floor = links.floor();
   const pace = createPace(options.signal);
   const nodes: NewNode[] = [];
   const path: Frame[] = [];
@@ -114,7 +111,7 @@ export async function traceDag(
     const node = parent?.whole.get(link) ?? links.find(link.cid, blockKey(link.cid));
     if (node === null || isLost(node)) throw notHere(link.cid);
     if (!meet(node)) return node.id;
-    if (wholenessOf(node, stamp) === 'whole') {
+    if (wholenessOf(node, floor) === 'whole') {
       // The number of a deleted block is given to another one, and the caller holds the new blocks.
       store.holdNodes(gcLease, [node]);
       stopAt(node);
@@ -157,7 +154,7 @@ export async function traceDag(
     const link = frame.waiting.pop();
     const held = link && frame.whole.get(link);
     // A new version of a folder has hundreds of these, and a promise for each doubles its cost.
-    if (held !== undefined && !isLost(held) && wholenessOf(held, stamp) === 'whole') {
+    if (held !== undefined && !isLost(held) && wholenessOf(held, floor) === 'whole') {
       if (meet(held)) stopAt(held);
       frame.children.add(held.id);
       continue;
@@ -172,7 +169,7 @@ export async function traceDag(
     finish(frame);
   }
   const count = whole.some(({ weight }) => weight > 1) ? null : { blocks: met.size, bytes };
-  return { root, rootId, nodes, stamp, whole, count, broken: [...broken.values()] };
+  return { root, rootId, nodes, whole, count, broken: [...broken.values()] };
 }
 
 const attemptsMax = 3;

@@ -19,15 +19,12 @@ import { blocksMax } from '../formats/dag-walk.ts';
 import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-links.ts';
 import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked } from '../stores/content-schema.ts';
-import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
 import { spannedMin } from '../stores/link-spans.ts';
 import type { NodeId } from '../stores/node-id.ts';
 import {
   brokenStamp,
-  hasUncheckedListSql,
   isBlockSql,
   isLostSql,
-  isUnlinkedSql,
   linkedMark,
   orphansGcLease,
   parentOfPin,
@@ -90,21 +87,13 @@ export interface PinTable {
   remove(id: number): Promise<void>;
   /** The newest complete pin above the largest node that the DAG shares, or null. */
   baseOf(trace: DagTrace): PinRow | null;
-  /** The root of a pinned pin; null until its links are recorded. */
+  /** The root of a pinned pin; null for any other. */
   linkedRoot(id: number): StoredNode | null;
   wasComplete(id: number): boolean;
   /** For each complete copy its bytes, and those that its removal would free. */
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
   /** Holds all blocks of the pin. */
   holdBlocks(id: number, gcLease: number): void;
-  readonly lists: PinLists;
-  /** Returns pinned pins that an older release stored, and whose links are not recorded yet. */
-  unlinked(limit: number): PinRow[];
-  /** Whether an unlinked pin has a list of release 0.2.0 or older, which may be short. */
-  hasUncheckedList(): boolean;
-  /** Records the links of such a pin. Throws `not-found` if the pin has changed. */
-  relink(row: PinRow, trace: DagTrace): Promise<void>;
-  markLinked(id: number): void;
   /** Makes pins due that would wait longer than `waitMsMax`, as after the clock was set back. */
   endWaits(nowMs: Ms, waitMsMax: Ms): void;
   /** Every unavailable pin becomes due within `spreadMs`. */
@@ -238,11 +227,6 @@ function prepareAll({ sql }: ContentDb) {
       `UPDATE pins SET state = 'pinned', since_ms = ?, bytes_done = ?, bytes_total = ?, blocks = ?,
        last_error = NULL, next_try_ms = ${linkedMark} WHERE id = ?`,
     ),
-    unlinked: sql.prepare(`SELECT ${columns} FROM pins WHERE ${isUnlinkedSql} LIMIT ?`),
-    unchecked: sql.prepare(`SELECT 1 FROM pins WHERE ${hasUncheckedListSql} LIMIT 1`),
-    markLinked: sql.prepare(
-      `UPDATE pins SET next_try_ms = ${linkedMark} WHERE id = ? AND state = 'pinned'`,
-    ),
     isLinked: sql.prepare(`SELECT 1 FROM pins WHERE id = ? AND next_try_ms = ${linkedMark}`),
     hasRoot: sql.prepare('SELECT 1 FROM links WHERE parent = ? AND seq = 0'),
     anyLostBlock: sql.prepare(
@@ -298,7 +282,6 @@ function prepareAll({ sql }: ContentDb) {
 
 export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   const q = prepareAll(db);
-  const lists = createPinLists(db);
   // A pin that was being fetched when the process ended is due again at once.
   db.sql.exec("UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'fetching'");
 
@@ -337,16 +320,12 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   }
 
   /** Records these groups of nodes. The pin keeps those that have no parent yet. */
-  async function addGroups(
-    id: number,
-    groups: readonly NewNode[][],
-    stampOf: () => number,
-  ): Promise<void> {
+  async function addGroups(id: number, groups: readonly NewNode[][]): Promise<void> {
     for (const group of groups) {
       const tops = new Set(group.map((node) => node.id));
       for (const { children } of group) for (const child of children) tops.delete(child);
       db.together(() => {
-        addNodes(group, stampOf());
+        addNodes(group, links.floor());
         links.attach(parentOfPin(id), [...tops]);
       });
       await nextTurn();
@@ -382,7 +361,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   async function complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void> {
     const groups = groupsOf(trace.nodes);
     const last = trace.count === null ? [] : (groups.pop() ?? []);
-    await addGroups(id, groups, links.floor);
+    await addGroups(id, groups);
     if (trace.count === null && trace.nodes.length === 0)
       db.together(() => links.attach(parentOfPin(id), [trace.rootId]));
     const { blocks, bytes } = trace.count ?? (await countOf(id, trace));
@@ -401,7 +380,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     first: () => void,
   ): Promise<PinRow | null> {
     const { rootId: root, nodes } = trace;
-    if (groupsOf(nodes).length > 1 || lists.areKept()) return null;
+    if (groupsOf(nodes).length > 1) return null;
     const cid = cidText(trace.root);
     return db.soon((): PinRow | null => {
       const { changes, lastInsertRowid } = q.insert.run(cid, nowMs);
@@ -428,7 +407,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   }
 
   async function keepAroundHoles(id: number, { nodes, broken }: DagTrace): Promise<void> {
-    await addGroups(id, groupsOf(nodes), links.floor);
+    await addGroups(id, groupsOf(nodes));
     await db.soon(() => {
       for (const node of broken) {
         links.add(node.id, [], brokenStamp);
@@ -446,25 +425,9 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     return [pinnedStatus(cid, { bytes, blocks: 1 }, sinceMs)];
   }
 
-  async function relink(row: PinRow, trace: DagTrace): Promise<void> {
-    function stampOf(): number {
-      if (isUnchanged(row)) return trace.stamp;
-      throw new AgentError('not-found', `${row.cid} has changed while its links were read`);
-    }
-    const groups = groupsOf(trace.nodes);
-    const last = groups.pop() ?? [];
-    await addGroups(row.id, groups, stampOf);
-    db.together(() => {
-      addNodes(last, stampOf());
-      links.setRoot(parentOfPin(row.id), trace.rootId, trace.stamp);
-      q.markLinked.run(row.id);
-    });
-  }
-
   function remove(id: number): Promise<void> {
     return db.soon(() => {
       links.release(parentOfPin(id));
-      lists.remove(id);
       q.dropHolds.run(id);
       q.dropPin.run(id);
       settleFound();
@@ -542,11 +505,6 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     wasComplete: (id) => q.hasRoot.get(parentOfPin(id)) !== undefined,
     sizesOf,
     holdBlocks: (id, gcLease) => void q.holdBlocks.run(parentOfPin(id), gcLease),
-    lists,
-    unlinked: (limit) => rowsOf(q.unlinked, limit),
-    hasUncheckedList: () => q.unchecked.get() !== undefined,
-    relink,
-    markLinked: (id) => void q.markLinked.run(id),
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
     hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
     retry: (cid) => Number(q.retry.run(cid).changes),

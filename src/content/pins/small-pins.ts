@@ -78,7 +78,7 @@ export function createSmallPins(deps: SmallPinsDeps): SmallPins {
   const enqueue = createBatcher({ run });
 
   async function pin(file: SmallPin): Promise<boolean> {
-    if (!deps.isEmbedded || table.lists.areKept() || underWay.has(file.cid)) return false;
+    if (!deps.isEmbedded || underWay.has(file.cid)) return false;
     const pinning = enqueue(file).catch(() => false);
     underWay.set(file.cid, pinning);
     const isPinned = await pinning;

@@ -66,7 +66,6 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
   /** `stamp` is that of the scrub's pass, or null to read every block. */
   async function reread(row: PinRow, stamp: number | null): Promise<BlockCount> {
     const walk = createDagWalk(parseCid(row.cid, 'cid'));
-    const isLinked = table.linkedRoot(row.id) !== null && !table.lists.mayHaveFalseLeaves();
     const defects: string[] = [];
     const keys = new Set<string>();
     const read: NodeId[] = [];
@@ -81,7 +80,7 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
 
     for await (const { cid } of walk.steps(deps.signal)) {
       const key = blockKey(cid);
-      const node = isLinked ? links.find(cid, key) : null;
+      const node = links.find(cid, key);
       if (node?.stamp === stamp) continue;
       const found = await verifiedBlocks.inspect(key);
       deps.onRehash?.();

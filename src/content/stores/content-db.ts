@@ -20,9 +20,9 @@ import {
   transactionsOf,
 } from '../../system/sqlite.ts';
 import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
+import { migrateBlockLists } from './block-lists-migration.ts';
 import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
 import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';
-import { importLists } from './legacy/list-import.ts';
 import { storeError } from './store-error.ts';
 import { isWorkLeaseSql } from './stored-states.ts';
 
@@ -62,7 +62,7 @@ const damageText = (path: string, defect: string): string =>
   `${path} was damaged (${defect}), and is rebuilt from the blocks`;
 
 /** Returns the open file, or its defect. A large file is not read whole. */
-function connect(path: string, keepsLists: boolean): DatabaseSync | string {
+function connect(path: string): DatabaseSync | string {
   let file: DatabaseSync | null = null;
   let defect: string | null = null;
   try {
@@ -73,7 +73,7 @@ function connect(path: string, keepsLists: boolean): DatabaseSync | string {
     // A checkpoint blocks for two syncs, so it waits for 16 MB of log.
     file.exec('PRAGMA wal_autocheckpoint = 4000');
     file.exec(schema);
-    if (hasOwnColumns(file)) importLists(file, keepsLists);
+    if (hasOwnColumns(file)) migrateBlockLists(file);
     else defect = 'its tables have other columns';
     if (isSmallDatabase(path)) defect ??= findDefect({ path, contradictions });
     // Holds of work ended with the previous process. Holds of pins persist.
@@ -95,23 +95,19 @@ function deleteDatabase(path: string): void {
   for (const name of [path, `${path}-wal`, `${path}-shm`]) rmSync(name, { force: true });
 }
 
-function openOrReplace(
-  path: string,
-  keepsLists: boolean,
-): { file: DatabaseSync; replaced: string | null } {
+function openOrReplace(path: string): { file: DatabaseSync; replaced: string | null } {
   if (!statSync(path, { throwIfNoEntry: false })?.size) deleteDatabase(path);
-  const first = connect(path, keepsLists);
+  const first = connect(path);
   if (typeof first !== 'string') return { file: first, replaced: null };
   deleteDatabase(path);
-  const second = connect(path, keepsLists);
+  const second = connect(path);
   if (typeof second !== 'string') return { file: second, replaced: damageText(path, first) };
   throw new AgentError('damaged', `${path} is damaged as soon as it is written: ${second}`);
 }
 
-/** `keepsLists`: whether a new file gets the block lists of older releases. */
-export function openContentDb(dir: string, keepsLists = false): ContentDb {
+export function openContentDb(dir: string): ContentDb {
   const path = join(dir, 'content.sqlite');
-  const { file, replaced } = openOrReplace(path, keepsLists);
+  const { file, replaced } = openOrReplace(path);
   let damage: string | null = null;
   /** Why the file can no longer be used. */
   let failure: AgentError | null = null;

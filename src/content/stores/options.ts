@@ -12,9 +12,6 @@ export interface DatabaseSpace {
   readonly times: number;
 }
 
-/** Format 3 has small blocks as rows. Format 4 has no block list for each pin. */
-export type StoreFormat = 2 | 3 | 4;
-
 export interface EmbeddedOptions {
   /** Folder of this engine alone; made if missing. */
   readonly dir: string;
@@ -32,8 +29,6 @@ export interface EmbeddedOptions {
   readonly roomFor?: DatabaseSpace;
   /** Limit on the bytes of all blocks; null: only the disk limits them. @default null */
   readonly storeBytesMax?: number | null;
-  /** The newest format that the store may write. @default the newest of all */
-  readonly format?: StoreFormat;
   /** Set if this machine has a kubo. */
   readonly kubo?: KuboOptions | undefined;
   /** Base URLs of trustless gateways that pins may fetch from. @default none */

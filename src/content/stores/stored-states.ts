@@ -76,18 +76,8 @@ export function wholenessOf(node: Pick<NodeFigures, 'bytes' | 'stamp'>, floor: n
 
 // pins.next_try_ms
 
-/**
- * An unfinished pin has the time of its next attempt here. A pinned row has its step in the
- * conversion of block lists (list-conversion.ts). Every release resets that when it requeues a pin.
- *
- * - From 0 on: its list is of release 0.2.0 or older, and may be short.
- * - `listedMark`: its list is complete, and its links are not recorded yet.
- * - `linkedMark`: its links are recorded.
- */
-export const listedMark = -1;
+/** An unfinished pin has the time of its next attempt here, and a pinned one this mark. */
 export const linkedMark = -2;
-export const hasUncheckedListSql = `state = 'pinned' AND next_try_ms > ${listedMark}`;
-export const isUnlinkedSql = `state = 'pinned' AND next_try_ms > ${linkedMark}`;
 
 // holds.holder
 
@@ -96,22 +86,22 @@ export const isUnlinkedSql = `state = 'pinned' AND next_try_ms > ${linkedMark}`;
  * - `orphans`: 0, for the blocks that a new or outdated table has found (orphan-blocks.ts). Once
  *   every pin is complete, it gives up the blocks that a pin needs. The others stay for a week.
  * - `work`: a negative number, for an add, a push, an export or a collection of this process.
- * - `no-lists`: holds no block, and marks a store whose block lists have ended (list-import.ts).
+ * - `migrated`: holds no block, and marks a store with complete links (block-lists-migration.ts).
  */
-export type GcLeaseKind = 'pin' | 'orphans' | 'work' | 'no-lists';
+export type GcLeaseKind = 'pin' | 'orphans' | 'work' | 'migrated';
 
 export const orphansGcLease = 0;
-export const noListsLease = -(2 ** 52);
-export const isWorkLeaseSql = `holder < ${orphansGcLease} AND holder > ${noListsLease}`;
+export const migratedLease = -(2 ** 52);
+export const isWorkLeaseSql = `holder < ${orphansGcLease} AND holder > ${migratedLease}`;
 
 export function gcLeaseKindOf(gcLease: number): GcLeaseKind {
-  if (gcLease === noListsLease) return 'no-lists';
+  if (gcLease === migratedLease) return 'migrated';
   if (gcLease === orphansGcLease) return 'orphans';
   return gcLease > orphansGcLease ? 'pin' : 'work';
 }
 
-/** The `block` of the `no-lists` hold: whether release 0.4.0 may have left false leaves. */
-export const leavesMark = { unchecked: 0, checked: -1 } as const;
+/** The `block` of the `migrated` hold. With any other, the links may be incomplete. */
+export const migratedMark = -1;
 
 // loose.collection
 

@@ -35,7 +35,7 @@ import { noMemberFacts } from '../api.ts';
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
-import type { EmbeddedOptions, StoreFormat } from '../stores/options.ts';
+import type { EmbeddedOptions } from '../stores/options.ts';
 import { carFilesOf, createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
@@ -94,7 +94,6 @@ export interface EngineDeps {
 
 export interface EmbeddedEngine extends ContentEngine {
   setKubo(link: KuboLink): void;
-  setFormat(format: StoreFormat): void;
   setOnDemand(is: boolean): void;
 }
 
@@ -146,8 +145,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
   let sendLimit: SendSettings = { bytesPerSecond: null, hosts: [] };
-  let { networkKey, kubo, format = 4, onDemand = false } = options;
-  let sentFormat: StoreFormat | null = null;
+  let { networkKey, kubo, onDemand = false } = options;
   let turn: Promise<void> | null = null;
   let stopping = false;
   let refusal: AgentError | null = null;
@@ -227,7 +225,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     };
     let made: ReturnType<typeof spawnContentWorker>;
     try {
-      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, format, onDemand });
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, onDemand });
     } catch (thrown) {
       // The system cannot create a thread now.
       dead(errorText(thrown));
@@ -260,19 +258,10 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       });
       made.on('message', (message: FromWorker) => onMessage(message, opened, answer));
     });
-    sendFormat();
     if (onDemand !== (provider.onDemand === true)) await call('setOnDemand', [onDemand]);
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (sendLimit.bytesPerSecond !== null) await call('setSendLimit', [sendLimit]);
     if (providers.length > 0) await call('setProviders', [providers]);
-  }
-
-  function sendFormat(): void {
-    sentFormat = format;
-    // The next `setFormat` tries again, as does the next start of the thread.
-    call('setFormat', [format]).catch(() => {
-      sentFormat = null;
-    });
   }
 
   async function stop(): Promise<void> {
@@ -384,10 +373,6 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       kubo &&= { ...kubo, link };
       // A thread that is not up gets the link when it is.
       call('setKubo', [link]).catch(() => undefined);
-    },
-    setFormat: (next) => {
-      format = next;
-      if (format !== sentFormat) sendFormat();
     },
     setOnDemand: (is) => {
       if (is === onDemand) return;

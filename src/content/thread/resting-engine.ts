@@ -42,7 +42,7 @@ export function createRestingEngine(
       const key = await openHostKey(dir, (detail) =>
         report({ type: 'content-damage', damage: { what: 'host-key', detail } }),
       );
-      resting = { peerId: hostIdOf(key), addresses: [], tls: true, onDemand: true, callers: [] };
+      resting = { peerId: hostIdOf(key), addresses: [], onDemand: true, callers: [] };
     } catch {
       // The thread meets the same fault, reports it and tries again.
       return thread.start();

@@ -15,38 +15,35 @@ export interface Admission {
   has(peer: string): boolean;
   /** Resolves to true if the peer is a member now or becomes one within the wait. */
   admits(peer: string): Promise<boolean>;
-  /** Likewise for any condition, which is checked whenever the set is replaced. */
-  until(holds: () => boolean): Promise<boolean>;
   /** Refuses all waiting peers. */
   stop(): void;
 }
 
 export function createAdmission(waitMs: Ms = waitMsDefault): Admission {
   let members = new Set<string>();
-  const waiting = new Map<() => void, () => boolean>();
+  const waiting = new Map<() => void, string>();
 
-  function until(holds: () => boolean): Promise<boolean> {
-    if (holds()) return Promise.resolve(true);
+  function admits(peer: string): Promise<boolean> {
+    if (members.has(peer)) return Promise.resolve(true);
     if (waiting.size >= waitingMax) return Promise.resolve(false);
     return new Promise((resolve) => {
       const settle = (): void => {
         clearTimeout(timer);
         waiting.delete(settle);
-        resolve(holds());
+        resolve(members.has(peer));
       };
       const timer = setTimeout(settle, waitMs);
-      waiting.set(settle, holds);
+      waiting.set(settle, peer);
     });
   }
 
   return {
     set: (peers) => {
       members = new Set(peers);
-      for (const [settle, holds] of [...waiting]) if (holds()) settle();
+      for (const [settle, peer] of [...waiting]) if (members.has(peer)) settle();
     },
     has: (peer) => members.has(peer),
-    admits: (peer) => until(() => members.has(peer)),
-    until,
+    admits,
     stop: () => {
       members = new Set();
       for (const settle of [...waiting.keys()]) settle();

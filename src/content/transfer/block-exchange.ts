@@ -6,8 +6,7 @@
  *
  * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
  * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
- * or an abort. It is then cancelled at the provider. One that speaks bitswap would otherwise
- * remember it and not answer a second time.
+ * or an abort. It is then cancelled at the provider.
  */
 
 import type { CID } from 'multiformats/cid';

@@ -1,11 +1,9 @@
 /**
  * This node's content host, with a key and connections of its own. Members exchange blocks over
- * TLS. Bitswap is loaded only once a member of release 0.2.0 or older is known. Either way a peer
- * needs the network key, and must be the content host of a certified member (admission.ts).
+ * TLS. A peer needs the network key, and must be the content host of a certified member
+ * (admission.ts).
  */
-import type { Socket } from 'node:net';
 import { present } from '../../base/assert.ts';
-import { AgentError } from '../../base/error.ts';
 import {
   createSilenceWatch,
   type SilenceWatch,
@@ -13,16 +11,11 @@ import {
 } from '../../mesh/pnet/silence-watch.ts';
 import type { Provider } from '../api.ts';
 import { createAdmission } from './admission.ts';
-import {
-  type ContentPort,
-  openContentPort,
-  type PortOptions,
-  remoteAddressOf,
-} from './content-port.ts';
+import { type ContentPort, openContentPort, type PortOptions } from './content-port.ts';
 import { hostIdOf } from './host-key.ts';
 import { createSendLimit, type SendLimit } from './send-limit.ts';
 import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
-import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
+import type { BlockRequests, TransportDeps } from './transport.ts';
 
 export interface ContentHost
   extends Pick<
@@ -48,7 +41,7 @@ interface SilentPeersDeps {
 }
 
 /**
- * Watches the content connections of both protocols, and keeps the list of silent peers. A peer is
+ * Watches the content connections, and keeps the list of silent peers. A peer is
  * silent from its unanswered probe until a connection to it advances again, so it stays listed
  * while no new connection comes about.
  */
@@ -80,15 +73,11 @@ export function createContentHost(
   const peerId = hostIdOf(options.privateKey);
   const admission = createAdmission();
   const limit = createSendLimit();
-  /** TLS first, then bitswap if it has been loaded. */
-  const transports: Transport[] = [];
   let started: {
     readonly shared: TransportDeps;
     readonly port: ContentPort;
     readonly tls: TlsTransport;
   } | null = null;
-  let bitswap: Promise<Transport> | null = null;
-  let olderPeers = new Set<string>();
   let addresses = new Map<string, readonly string[] | undefined>();
   /** An on-demand host does not dial again after a silence, so it would be listed for ever. */
   let watched: readonly string[] = [];
@@ -100,65 +89,28 @@ export function createContentHost(
 
   const tls = (): TlsTransport => present(started, 'a started host').tls;
 
-  function loadBitswap(): Promise<Transport> {
-    const { shared } = present(started, 'a started host');
-    bitswap ??= import('./legacy/bitswap-host.ts')
-      .then(({ startBitswapTransport }) => startBitswapTransport(shared))
-      .then(
-        (transport) => {
-          transports.push(transport);
-          return transport;
-        },
-        (thrown: unknown) => {
-          bitswap = null;
-          throw thrown;
-        },
-      );
-    return bitswap;
-  }
-
-  async function onConnection(socket: Socket, isTls: boolean): Promise<void> {
-    if (isTls) return tls().accept(socket);
-    const address = remoteAddressOf(socket);
-    // The gossip of an older member may arrive just after its first dial.
-    if (await admission.until(() => olderPeers.size > 0))
-      return (await loadBitswap()).accept(socket);
-    deps.onRefused({ code: 'handshake-failed', address, peer: null });
-    socket.destroy();
-  }
-
-  function linkTo(peer: string): Transport {
-    const transport = transports.find((one) => one.connected(peer));
-    if (transport === undefined) throw new AgentError('unavailable', `${peer} is not connected`);
-    return transport;
-  }
-
   return {
     peerId,
     limit,
     requests: {
-      peers: () => transports.flatMap((transport) => transport.peers()),
-      ask: async (peer, request, signal) => linkTo(peer).ask(peer, request, signal),
+      peers: () => started?.tls.peers() ?? [],
+      ask: async (...question) => tls().ask(...question),
     },
     start: async (serving) => {
       const shared = { ...deps, ...options, ...serving, admission, watch, limit };
       const transport = createTlsTransport(shared, (peer) => addresses.get(peer) ?? []);
-      transports.push(transport);
-      started = { shared, tls: transport, port: await openContentPort(options, onConnection) };
+      started = { shared, tls: transport, port: await openContentPort(options, transport.accept) };
     },
     setMembers: (members) => {
-      olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
       watched = members.flatMap((one) => (one.onDemand === true ? [] : one.peerId));
       addresses = new Map(members.map((one) => [one.peerId, one.addresses]));
       admission.set(members.map((one) => one.peerId));
-      for (const transport of transports) transport.dropStrangers();
+      started?.tls.dropStrangers();
     },
     stop: async () => {
       started?.port.close();
-      olderPeers = new Set();
       admission.stop();
-      await Promise.allSettled([bitswap]);
-      await Promise.all(transports.map((transport) => transport.stop()));
+      await started?.tls.stop();
       watch.stop();
     },
     addresses: () => {
@@ -166,14 +118,11 @@ export function createContentHost(
       const texts = started?.port.addresses() ?? [];
       return [...new Set(texts.map((text) => (text.endsWith(end) ? text : text + end)))];
     },
-    dial: async (peer, addresses, timeoutMs) => {
-      const transport = olderPeers.has(peer) ? await loadBitswap() : tls();
-      await transport.dial(peer, addresses, timeoutMs);
-    },
-    connected: (peer) => transports.some((transport) => transport.connected(peer)),
+    dial: async (...how) => tls().dial(...how),
+    connected: (peer) => started?.tls.connected(peer) ?? false,
     isIndirect: (peer) => started?.tls.isIndirect(peer) ?? false,
     closeIdle: (...how) => started?.tls.closeIdle(...how),
     push: (...block) => tls().push(...block),
-    send: async (peer, wants) => linkTo(peer).send(peer, wants),
+    send: async (peer, wants) => tls().send(peer, wants),
   };
 }

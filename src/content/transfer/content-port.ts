@@ -1,7 +1,4 @@
-/**
- * The content port. It listens, lists its addresses, and tells the two protocols apart by the first
- * bytes of a connection: a TLS ClientHello, or the random nonce of libp2p's private network.
- */
+/** The content port. It listens, lists its addresses, and limits the handshakes under way. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { getNetConfig, getThinWaistAddresses } from '@libp2p/utils';
@@ -9,8 +6,6 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 
-/** Both protocols begin with at least this many bytes. */
-const firstBytes = 24;
 const handshakeMsMax: Ms = 10_000;
 const handshakesMax = 1024;
 /** A whole cluster behind one address may start at once. */
@@ -30,30 +25,10 @@ export interface ContentPort {
 }
 
 /** Resolves when the connection's handshake has ended. */
-export type OnConnection = (socket: Socket, isTls: boolean) => Promise<void>;
+export type OnConnection = (socket: Socket) => Promise<void>;
 
 export const remoteAddressOf = ({ remoteFamily, remoteAddress, remotePort }: Socket): string =>
   `/ip${remoteFamily === 'IPv6' ? 6 : 4}/${remoteAddress}/tcp/${remotePort}`;
-
-/** Seven of these bytes are fixed, so a nonce matches once in 2^56 connections. */
-const isClientHello = (bytes: Buffer): boolean =>
-  /^160301.{4}0100.{4}0303/.test(bytes.toString('hex', 0, firstBytes));
-
-/** Resolves to the first bytes, which stay in the socket, or to null if it ends before them. */
-function peek(socket: Socket): Promise<Buffer | null> {
-  return new Promise((resolve) => {
-    const read = (): void => {
-      const bytes: Buffer | null = socket.read(firstBytes);
-      if (bytes === null) return;
-      socket.off('readable', read);
-      const isWhole = bytes.length === firstBytes;
-      if (isWhole) socket.unshift(bytes);
-      resolve(isWhole ? bytes : null);
-    };
-    socket.on('readable', read);
-    socket.once('close', () => resolve(null));
-  });
-}
 
 export async function openContentPort(
   options: PortOptions,
@@ -72,9 +47,7 @@ export async function openContentPort(
     pending.set(socket, socket.remoteAddress);
     const late = setTimeout(() => socket.destroy(), handshakeMsMax);
     try {
-      const bytes = await peek(socket);
-      if (bytes === null) socket.destroy();
-      else await onConnection(socket, isClientHello(bytes));
+      await onConnection(socket);
     } catch {
       socket.destroy();
     } finally {

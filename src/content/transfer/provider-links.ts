@@ -35,7 +35,7 @@ const hubsKept = 3;
 export const keepLinkedMs: Ms = 10_000;
 /** A request may be silent for this long. */
 const idleMsMin: Ms = requestMsMax;
-/** Fetches wait this long for a new caller. One of release 0.4 dials only at its next round. */
+/** Fetches wait this long for a new caller, which may dial only at its next round. */
 const callMsMax: Ms = keepLinkedMs + 2000;
 /**
  * Unless a fetch waits, a provider is asked to call only after this many dials. One that has just
@@ -54,8 +54,8 @@ interface Listed {
   readonly reach: number;
   /** Whether it may have blocks. An on-demand host has none. */
   readonly isSource: boolean;
-  /** Whether it lists this host as a caller; null if its release has no callers. */
-  readonly wantsCall: boolean | null;
+  /** Whether it lists this host as a caller. */
+  readonly wantsCall: boolean;
 }
 
 interface Link extends Listed {
@@ -130,9 +130,9 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   /** Returns whether the provider or its addresses are new. */
   function note({ peerId, addresses, onDemand, callers }: Provider): boolean {
     const known = links.get(peerId);
-    const wantsCall = callers?.includes(callerIdOf(host.peerId)) ?? null;
+    const wantsCall = callers?.includes(callerIdOf(host.peerId)) ?? false;
     const isMoved = known?.addresses.join() !== addresses.join();
-    const isNewCall = wantsCall === true && known?.wantsCall !== true;
+    const isNewCall = wantsCall && !known?.wantsCall;
     const reach = known === undefined || isMoved ? reachOf(addresses) : known.reach;
     const listed: Listed = { addresses, reach, isSource: onDemand !== true, wantsCall };
     const fresh = { failures: 0, notBeforeMs: 0 };
@@ -240,9 +240,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     host.closeIdle(idleMsMin, (peerId) => {
       const link = links.get(peerId);
       if (link === undefined) return true;
-      // A provider of an older release could not ask for the link again.
-      const isOlder = link.wantsCall === null && !deps.isOnDemand();
-      return !needed.has(peerId) && link.calledMs === null && !isOlder;
+      return !needed.has(peerId) && link.calledMs === null;
     });
   }
 

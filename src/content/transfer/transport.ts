@@ -1,5 +1,4 @@
-/** What the block exchange needs of a protocol between members: `tls/`, or `legacy/` (bitswap). */
-import type { Socket } from 'node:net';
+/** What the block exchange and the transport between members (`tls/`) have in common. */
 import type { PrivateKey } from '@libp2p/interface';
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
@@ -85,16 +84,4 @@ export interface TransportDeps {
   /** null if this node takes no pushed blocks. */
   readonly onPush: PushHandler | null;
   readonly onRefused: (refused: RefusedPeer) => void;
-}
-
-export interface Transport extends BlockRequests {
-  /** Takes over an inbound connection. Resolves when its handshake has passed or failed. */
-  accept(socket: Socket): Promise<void>;
-  dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void>;
-  connected(peerId: string): boolean;
-  /** One message; rejects if it could not be sent. */
-  send(peerId: string, wants: readonly Want[]): Promise<void>;
-  /** Disconnects the peers that are no longer admitted. */
-  dropStrangers(): void;
-  stop(): Promise<void>;
 }

@@ -93,11 +93,10 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     return id;
   }
 
-  /** Releases up to 0.3.0 tell only the addresses. */
   const idOf = (node: Pick<Node, 'mesh'>, member: PeerId): Promise<string | null> =>
     node.mesh.request(member, idRequest, Uint8Array.of(0), { timeoutMs: askMsMax }).then(
       (answer) => Buffer.from(answer).toString(),
-      async () => peerIdOf((await addressesOf(node, member))[0] ?? ''),
+      () => null,
     );
 
   async function meet(node: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {

@@ -1,7 +1,6 @@
 /**
  * Gives every member access to the leader's mirror: its backlog for the status, and the intake of
  * ipfs-cluster's latest pins before a backup. The requests have no body, and the answers are JSON.
- * A leader of a release before 0.7 answers both with `not-built`.
  */
 import { z } from 'zod';
 import type { Ms, PeerId } from '../../base/brand.ts';
@@ -71,8 +70,7 @@ export function createLeaderMirror(deps: LeaderMirrorDeps) {
     } catch (thrown) {
       // Without the leader's answer, only the own engine tells whether there is one pinset.
       if (!deps.isShared) return null;
-      const { code, message } = asAgentError(thrown);
-      return code === 'not-built' ? 'the leader runs a release before 0.7' : shortened(message);
+      return shortened(asAgentError(thrown).message);
     }
   }
 

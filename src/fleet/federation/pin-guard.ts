@@ -312,7 +312,7 @@ export function createPinGuard(deps: PinGuardDeps) {
       const others = (deps.record()?.peers ?? []).filter((peer) => linked.has(peer.node));
       const asked = others.map((peer) =>
         node.mesh.request(peer.node, request, body, { timeoutMs: askMsMax }).catch((thrown) => {
-          // A node of an older release notes nothing.
+          // An agent that is starting has nothing to note yet.
           if (asAgentError(thrown).code !== 'not-built') throw thrown;
         }),
       );

@@ -150,8 +150,6 @@ export async function switchStore(
     if (wasServing && !force) await checkNotLast(job);
     job.show('importing');
     if (wasServing) await sleep(job, balancerMs);
-    // Up to 0.6, members without a vote take no turn. So ask again, having left the service.
-    if (wasServing && !force) await checkNotLast(job);
     job.checkWanted();
     await beginReplacing(job.repo, note);
     resolve(await finishSwitch(job, { ...note, stage: 'ready' }));

@@ -33,7 +33,7 @@ interface Known {
   readonly record: Pick<HealthGossip, 'unlinked'> | null;
 }
 
-/** The word of one side is enough, since releases before 0.5 publish none. */
+/** The word of one side is enough, since the other's record may not get through. */
 export function cutsAmong(voters: readonly PeerId[], healthOf: (peer: PeerId) => Known): Cut[] {
   const running = voters.flatMap((peer) => {
     const { state, record } = healthOf(peer);

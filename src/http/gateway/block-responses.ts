@@ -52,7 +52,7 @@ export async function sendDocument(found: Found): Promise<unknown> {
   }
   const hasLinks = target.code === dagCborCode || target.code === dagJsonCode;
   const isBrowser = request.headers.accept?.includes('text/html') && query.download !== 'true';
-  if (!hasLinks || !isBrowser || found.mount.isLenient) return sendBlock(found, codec);
+  if (!hasLinks || !isBrowser) return sendBlock(found, codec);
   const render = async (): Promise<string> =>
     documentPage(titleOf(found), dagJsonTextOf(target, await blocks.load(target)));
   return redirectToSlash(found) ?? sendPage(found, `"DagIndex-${target}"`, render);
@@ -72,7 +72,7 @@ async function entityBytes(found: Found): Promise<[first: number, last: number] 
 }
 
 export async function sendCar(found: Found): Promise<unknown> {
-  const { request, reply, query, start, names, target, mount } = found;
+  const { request, reply, query, start, names } = found;
   const { 'car-dups': dups = 'n', 'car-order': order = 'dfs' } = carOptionsOf(query, found);
   const bytes = await entityBytes(found);
   const scope = bytes === null ? query['dag-scope'] : 'entity';
@@ -83,7 +83,7 @@ export async function sendCar(found: Found): Promise<unknown> {
     const wanted = { scope, bytes, hasDuplicates: dups === 'y' };
     const car = carStream(found.blocks.load, found, wanted, found.reader.share);
     const body = request.method === 'HEAD' ? undefined : await startReading(car);
-    const name = mount.isLenient ? target : [start, ...names.slice(-1)].join('_');
+    const name = [start, ...names.slice(-1)].join('_');
     nameAs(found, 'attachment', `${name}.car`);
     reply.header('accept-ranges', 'none');
     return reply.type(`${formatTypes.car}; version=1; order=${order}; dups=${dups}`).send(body);

@@ -71,21 +71,6 @@ export const isUnixfs = (code: number): boolean => code === dagPbCode || code ==
 export const isStoredAs = (code: number, format: Format): boolean =>
   [format, `dag-${format}`].includes(codecNames.get(code) ?? '');
 
-/**
- * Reduces `Accept` to what a block with this codec can be served as. A block or a CAR goes before
- * all other types, and a CAR keeps only the parameters that are served.
- */
-export function servableAccept(code: number, accept = ''): string {
-  const ranges = accept.split(',');
-  const verifiable = ranges.filter((range) => ['raw', 'car'].includes(formatOf(range) ?? ''));
-  const unserved = /;(?!\s*(version=1|order=(dfs|unk)|dups=[yn])\s*(;|$))[^;]*/g;
-  if (verifiable.length > 0)
-    return verifiable.map((range) => range.replaceAll('"', '').replace(unserved, '')).join();
-  const fits = (format: Format): boolean =>
-    isUnixfs(code) ? ['tar', 'json', 'cbor'].includes(format) : isStoredAs(code, format);
-  return ranges.filter((range) => fits(formatOf(range) ?? 'raw')).join();
-}
-
 /** The query wins over the header, in which the first known type counts. Throws `bad-request`. */
 export function negotiate(query: Pick<GatewayQuery, 'format'>, accept = ''): Negotiated {
   const named = formats.find((format) => format === query.format);

@@ -25,7 +25,7 @@ import {
   sendTar,
   sendZip,
 } from './file-responses.ts';
-import { isForPrograms, isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
+import { isForPrograms, isUnixfs, type Negotiated, negotiate } from './formats.ts';
 import { sendAsPage, sendInPlace } from './missing-paths.ts';
 import { type Found, type GatewayRequest, partsOf, urlPathOf } from './response.ts';
 import { createSiteEntry } from './site.ts';
@@ -133,7 +133,7 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
     const { request, reply, start, names, mount } = asked;
     reply.header('x-content-type-options', 'nosniff').header('vary', 'Accept');
     const { accept } = request.headers;
-    const negotiated = negotiate(asked.query, mount.isLenient ? '' : accept);
+    const negotiated = negotiate(asked.query, accept);
     // Such a worker would control the pages of all other CIDs.
     const isAboveRoot = names.length === 0 && !partsOf(asked).path.endsWith('/');
     if (request.headers['service-worker'] === 'script' && isAboveRoot)
@@ -167,11 +167,8 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
 
     function sendFound(walked: PathWalk): Promise<unknown> {
       reply.header('x-ipfs-roots', walked.roots.join());
-      const chosen = mount.isLenient
-        ? negotiate(asked.query, servableAccept(walked.target.code, accept))
-        : negotiated;
-      setContentLocation(asked, chosen);
-      return send({ ...opened, ...walked, ...chosen });
+      setContentLocation(asked, negotiated);
+      return send({ ...opened, ...walked, ...negotiated });
     }
 
     try {

@@ -92,7 +92,6 @@ export function createPrivateGateway(
       isOnApi: true,
       cacheControl: immutable,
       pageCacheControl: 'private, max-age=604800',
-      isLenient: true,
     };
     return serve({ request, reply, query, start, names: namesOf(asked.path), mount });
   };

@@ -25,11 +25,6 @@ export interface Mount {
   readonly cacheControl: string;
   /** The cache control of generated pages, which a later release may write differently. */
   readonly pageCacheControl: string;
-  /**
-   * Set on the HTTP port, whose clients rely on the answers of release 0.2: `Accept` is never
-   * refused, a browser gets a document's block, and a CAR is named after its root.
-   */
-  readonly isLenient: boolean;
   /** Replaces the gateway's own rule for the CIDs that a request may start at. */
   readonly open?: OpenBlocks | undefined;
   /** Set if only files are served: no listing, archive or block. */

@@ -67,7 +67,6 @@ export const askedNode = z
 export const relayRefusals = {
   403: { description: "This node's role does not allow that on another `node`" },
   404: { description: 'No such `node`' },
-  501: { description: '`node` runs a release before 0.7' },
   503: { description: '`node` does not answer' },
 };
 

@@ -48,7 +48,6 @@ export function createBackupTargetRoutes(
       body: z.strictObject({ snapshot: heldSnapshotSchema.nullable() }),
       answers: {
         200: { description: 'Committed and applied', schema: 'BackupHold' },
-        409: { description: 'A member runs a release before 0.5' },
       },
       handle: async ({ params: { id }, body }, { request }) => ({
         until: timeText(await backups.hold(callerOf(request), id, body.snapshot)),

@@ -247,19 +247,18 @@ async function get(
   const isList = query.list === 'true';
   const { cid, names } = cidReferenceOf(await references.resolveName(at.cid));
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
-  const placeTag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
+  const pathTag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   const isInName = path !== '' && isNameReference(at.cid);
   const notModified = (etag: string) => reply.code(304).header('etag', etag).send();
-  if (!isList && !isInName && isNotModified(request.headers, [placeTag]))
-    return notModified(placeTag);
+  if (!isList && !isInName && isNotModified(request.headers, [pathTag]))
+    return notModified(pathTag);
   const reader = readersOf(agent)(exchange);
   const peeked = isList || request.method === 'HEAD' ? null : await agent.reads.peek(cid, path);
-  let etag = placeTag;
+  let etag = pathTag;
   if (!isList && isInName) {
-    // The entry's own CID outlasts edits of other files. Releases before 0.5 gave `placeTag`.
-    const ownTag = `"${peeked?.file.cid ?? (await references.resolveBelow(cid, path))}"`;
-    if (isNotModified(request.headers, [ownTag, placeTag])) return notModified(ownTag);
-    if (request.headers['if-range'] !== placeTag) etag = ownTag;
+    // The entry's own CID outlasts edits of other files.
+    etag = `"${peeked?.file.cid ?? (await references.resolveBelow(cid, path))}"`;
+    if (isNotModified(request.headers, [etag])) return notModified(etag);
   }
   const items: readonly Listing[] = peeked
     ? [peeked.file]

@@ -45,7 +45,6 @@ const refusals = {
   403: { description: "This node's role does not allow that on another `node`" },
   404: { description: 'No such kind of daemon, or no such `node`' },
   409: { description: '`daemon-external`, `daemon-off` or `cooling-down`; nothing was done' },
-  501: { description: '`node` runs a release before 0.3' },
 };
 
 const acts = {
@@ -207,7 +206,6 @@ export function createDaemonRoutes(
         200: { description: 'The daemon; follow its `renewal`', schema: 'Daemon' },
         ...refusals,
         409: { description: '`needs-confirmation`, `daemon-external`, `daemon-off` or `conflict`' },
-        501: { description: '`node` runs a release before 0.6' },
       },
       handle: ({ params, query, body }, { request }) => {
         const { from = null, force = false, discardOld = false, confirm = false } = body;

@@ -84,7 +84,7 @@ export function createLockRoutes(agent: Pick<Agent, 'freshness' | 'locks'>): Rou
       headers: { 'Idempotency-Key': 'Requests with one key are one holder, so never share a key' },
       answers: {
         200: { description: 'The lock is yours', schema: 'Lock' },
-        409: { description: 'With `fence`: another holds it. Without: a member runs 0.6 or older' },
+        409: { description: 'With `fence`: another holds it' },
       },
       handle: (asked, { request }) => {
         const { ttlMs = lockTtlMsDefault, holdMs = 0 } = asked.body ?? {};

@@ -37,8 +37,7 @@ const query = z.strictObject({
     .describe('Counts from the end of the body; 60 s by default'),
   expectedVersion,
 });
-// `Idempotency-Key` is honoured but not listed. The client would repeat an edit by itself, and a
-// node of release 0.4 would make it twice.
+// `Idempotency-Key` is honoured but not listed, since the client can't send a stream twice.
 const conditions = {
   'If-Match': "In quotes, the name's version, the file's CID or a read's ETag; * for any file",
 };
@@ -88,12 +87,13 @@ async function conditionsOf(
 }
 
 /**
- * Whether a put's condition is checked before its body is read. That saves an upload, and a holder
- * of release 0.4 does not check `mustExist`. A repeated request must get its first answer instead.
+ * Whether a put's condition is checked before its body is read, which saves an upload. A repeated
+ * request must get its first answer instead.
  */
 const checksFirst = ({ raw, headers }: FastifyRequest, { expectedCid, mustExist }: Conditions) =>
   headers['idempotency-key'] === undefined &&
-  (mustExist === true || (expectedCid !== undefined && !raw.complete));
+  (mustExist === true || expectedCid !== undefined) &&
+  !raw.complete;
 
 function changeOf(asked: AskedChange, at: number): FileChange {
   if (asked.type !== 'put') return asked;

@@ -281,7 +281,7 @@ export function createNameRoutes(
       headers: { ...moveHeaders, 'If-None-Match': '* : the name must not exist yet' },
       answers: {
         200: moved,
-        409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
+        409: { description: 'Another version, or a pin that expires' },
         504: lacksCopies,
       },
       handle: ({ params: { name }, query, body }, exchange) => {
@@ -318,7 +318,7 @@ export function createNameRoutes(
       headers: ifMatch,
       answers: {
         200: moved,
-        409: { description: 'Another version, or a member before release 0.3' },
+        409: { description: 'Another version' },
         503: { description: 'No node has a block that the CAR leaves out' },
         504: lacksCopies,
       },

@@ -51,7 +51,7 @@ export function createShareRoutes(
         201: { description: 'The share; its link is shown only here', schema: 'ShareCreated' },
         404: { description: 'Not pinned, or nothing is there under this path' },
         409: {
-          description: 'It looks secret, a pin that expires sooner, or a member before release 0.4',
+          description: 'It looks secret, or its pin expires sooner',
         },
       },
       handle: async ({ query, body: { path, ttlSeconds } }, { request, reply }) => {

@@ -17,15 +17,6 @@ export const upgradeCode = 'lotus-upgrade';
 export const isInDispute = (all: readonly ChainReport[]): boolean =>
   all.some(({ state }) => state === 'disputed');
 
-/** A renewal deletes a chain, so none is advised while that may be the right one. */
-function mayAdviseRenewal(node: ChainReport, all: readonly ChainReport[]): boolean {
-  if (isInDispute(all)) return false;
-  // An older release counts heads alone, and takes itself for forked beside an isolated majority.
-  if (node.state !== 'forked' || node.outsidePeers !== undefined) return true;
-  const synced = all.filter(({ state }) => state === 'synced');
-  return synced.length === 0 || synced.some(({ outsidePeers }) => outsidePeers !== 0);
-}
-
 function remedyOf(node: ChainNode, all: readonly ChainNode[]): string | null {
   const { state, network, height, addresses, command } = node;
   const status = command('daemon status lotus');
@@ -34,7 +25,7 @@ function remedyOf(node: ChainNode, all: readonly ChainNode[]): string | null {
   if (state === 'silent') return `Run ${status}.`;
   if (state !== 'stuck' && state !== 'forked') return null;
   const isManagedLotus = addresses.length > 0;
-  if (!isManagedLotus || !mayAdviseRenewal(node, all))
+  if (!isManagedLotus || isInDispute(all))
     return `Check its version, its peers and its log; run ${status}.`;
   const renew = command('daemon renew lotus');
   if (height === 0) return `It has no chain yet: run ${renew}, ${renewalAdvice}.`;

@@ -1,7 +1,6 @@
 /** The incidents about daemons that are down, or that run but do not do their job. */
 import { spanOf } from '../../base/words.ts';
 import { knownHomeFile, repositoryDamaged, repositoryLost } from '../../wire/daemon-repository.ts';
-import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
@@ -21,7 +20,7 @@ function daemonsOf(situation: Situation, member: MemberSituation): HealthGossip[
   });
 }
 
-/** A command for a member's daemon. It is relayed if both nodes' roles and releases allow that. */
+/** A command for a member's daemon. A leecher can't have it relayed. */
 export function daemonCommand(
   situation: Situation,
   member: MemberSituation,
@@ -30,8 +29,7 @@ export function daemonCommand(
   const { self, members } = situation;
   if (member.name === self) return run(command);
   const isLeecher = members.some(({ name, role }) => name === self && role === 'leecher');
-  const relays = member.version === null || supports(member.version, 'daemon-relay');
-  if (isLeecher || !relays) return `${run(command)} on ${member.name}`;
+  if (isLeecher) return `${run(command)} on ${member.name}`;
   return run(`${command} --node ${member.name}`);
 }
 

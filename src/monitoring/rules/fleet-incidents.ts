@@ -69,8 +69,8 @@ function keysKnown(situation: FleetSituation): Incident[] {
     );
   if (ofSecret.length > 0)
     return incident(
-      `The removed ${some(ofSecret)} can still read the pinset, because ipfs-cluster's secret is ` +
-        `rotated only if all running members have release 0.7. Upgrade them, and run ${rotate}.`,
+      `The removed ${some(ofSecret)} can still read the pinset, because the last rotation ` +
+        `has kept ipfs-cluster's secret. Run ${rotate}.`,
     );
   const behind = situation.members
     .filter(({ record }) => (record?.networkKeys?.sends ?? key) !== key)

@@ -24,17 +24,13 @@ function hasAmpleRoom({ record }: MemberSituation): boolean {
 
 export function fullStoresAfter(
   before: FullStores,
-  { members, replication }: Pick<Situation, 'members' | 'replication'>,
+  { members }: Pick<Situation, 'members'>,
   nowMs: Ms,
 ): FullStores {
-  // Releases before 0.5 report no room for a store that is down, which has its own incident.
-  const isStoreDown = (name: string): boolean =>
-    replication?.unknown?.some(({ node, cause }) => node === name && cause === 'store-down') ??
-    false;
   const full = new Map<string, Ms>();
   for (const member of members) {
     const { name, record } = member;
-    if (isDown(member) || isStoreDown(name)) continue;
+    if (isDown(member)) continue;
     const isBelow = (record?.figures?.bytes_free ?? Infinity) < roomBytesMin;
     const seenMs = isBelow ? nowMs : before.get(name);
     if (seenMs === undefined) continue;

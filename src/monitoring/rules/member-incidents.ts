@@ -1,6 +1,7 @@
 /** The incidents about members: a lost quorum or leader, members that are down, and alarms. */
 import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
+import { isTooOld, oldestRelease, upgradeAdvice } from '../../wire/features.ts';
 import { isShutOutByExpiry } from './clock-incidents.ts';
 import {
   copySentences,
@@ -13,6 +14,7 @@ import {
   alertOf,
   type Incident,
   isDown,
+  type MemberSituation,
   type Members,
   refusedByClock,
   type Situation,
@@ -150,7 +152,8 @@ export function membersDown(situation: Situation): Incident[] {
   const isLost = degradedReason === 'no-quorum';
   // A link that large packets block makes a running member look failed now and then.
   const blocked = (situation.narrowLinks ?? []).flat();
-  const running = [...strays, ...refusedByClock(situation), ...blocked];
+  const tooOld = namesOf(situation.members.filter(({ version }) => isTooOld(version)));
+  const running = [...strays, ...refusedByClock(situation), ...blocked, ...tooOld];
   const down = situation.members.filter(
     (member) => isDown(member) && !(isLost && member.isVoter) && !running.includes(member.name),
   );
@@ -183,7 +186,16 @@ export function memberAlarms({ members, strays, self, degradedReason }: Situatio
   const strayText = (name: string): string =>
     `${name} and ${self} are in different epochs and ignore each other. The one in the old epoch ` +
     `must rejoin: see ${recoveryLink('A majority of the voters is gone for good')}.`;
-  return [...alarms, ...strays.map((name) => critical('stray', name, strayText(name)))];
+  const oldText = ({ name, version }: MemberSituation): string =>
+    `${name} runs release ${version}, and is refused by ${self}, which needs ${oldestRelease} or ` +
+    `later. Either ${upgradeAdvice}.`;
+  return [
+    ...alarms,
+    ...strays.map((name) => critical('stray', name, strayText(name))),
+    ...members
+      .filter(({ version }) => isTooOld(version))
+      .map((member) => critical('release-too-old', member.name, oldText(member))),
+  ];
 }
 
 /** Reports a pause or a drain that an operator has asked for, and may have forgotten. */

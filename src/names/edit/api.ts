@@ -32,7 +32,6 @@ import type {
   TurnGranted,
   TurnWanted,
 } from '../../wire/edit-protocol.ts';
-import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { CopyStatus, TakersAnswer } from '../../wire/node-message.ts';
 import type { Quota } from './rules.ts';
@@ -63,8 +62,6 @@ export interface Holders {
   readonly uncounted?: readonly PeerId[];
   /** Asks the leader to replace these holders. Returns all on which the edit may then rely. */
   readonly standIns?: (lacking: readonly PeerId[]) => Procedure<readonly PeerId[]>;
-  /** Outgoing holders, which count until the new ones catch up. Set only by `chooseHolders`. */
-  readonly leaving?: readonly PeerId[];
   /** The nodes to try if holders fail. Set only by `chooseHolders`. */
   readonly spares?: readonly PeerId[];
 }
@@ -153,7 +150,6 @@ export interface EditView {
   /** Whether blocks to this member wait for the send limit. @default false */
   readonly isSendLimited?: (peer: PeerId) => boolean;
   /** Whether the log records that every member has the feature. */
-  readonly hasFeature: (feature: Feature) => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly copiesDefault: () => Copies;
   readonly isSearchEnabled: () => boolean;

@@ -216,7 +216,7 @@ export function createReplicator(context: EditContext): Replicator {
       onAnswer: answered.raise,
     };
     const { answers } = offer;
-    const { needed, chosen, leaving = [], uncounted = [], standIns } = holders;
+    const { needed, chosen, uncounted = [], standIns } = holders;
     const silenceMsMax = standIns ? standInAfterMs : silentMs;
     const asked: PeerId[] = [];
     const spares = [...(holders.spares ?? [])];
@@ -258,7 +258,7 @@ export function createReplicator(context: EditContext): Replicator {
       if (isLate || asked.length - lacking.length < needed) search?.ask(lacking);
     }
 
-    for (const peer of [...chosen, ...leaving]) add(peer);
+    for (const peer of chosen) add(peer);
     for (const peer of uncounted) ask(stream, peer, offer);
     for (;;) {
       for (const peer of granted.splice(0)) add(peer);

@@ -65,18 +65,14 @@ function byAllocation(context: EditContext, input: PlacementInput, pin: PinRecor
 }
 
 function* byTakers(context: EditContext, input: PlacementInput): Procedure<Placement> {
-  const { name, policy, pin } = input;
   const { term, takers } = yield* context.runtime.call('takers', null);
   const holders = chooseHolders(context, { ...input, takers });
-  const { chosen, leaving = [] } = holders;
-  const before = pin?.allocation.peers ?? [];
   return {
-    policy,
+    policy: input.policy,
     holders,
-    allocationOf: (cid, { confirmed, failed }, replicator) => {
-      const kept = chosen.filter((peer) => before.includes(peer) || !failed.includes(peer));
-      const isInSync = chosen.every((peer) => replicator.isInSync(name, peer));
-      const peers = new Set([...confirmed, ...kept, ...(isInSync ? [] : leaving)]);
+    allocationOf: (cid, { confirmed, failed }) => {
+      const kept = holders.chosen.filter((peer) => !failed.includes(peer));
+      const peers = new Set([...confirmed, ...kept]);
       return { ...firstAllocation(cid, [...peers], term), reason: 'edit', isAwaited: true };
     },
   };
@@ -90,10 +86,9 @@ export function* placeNextState(
   const { record, pin, stopping } = base;
   const policy = policyOf(record, pin, context.copiesDefault());
   const tags = policy.on.length === 0 ? {} : yield* context.query('nodes.tags', {});
-  const isPlaced = context.hasFeature('name-allocations');
-  const isStopping = isPlaced && stopping !== null && context.wallMs() < stopping.expiresAtMs;
+  const isStopping = stopping !== null && context.wallMs() < stopping.expiresAtMs;
   const drained = isStopping ? [...base.drained, stopping.peer] : base.drained;
   const input = { name, policy, pin, tags, drained };
-  if (isPlaced && pin !== null) return byAllocation(context, input, pin);
+  if (pin !== null) return byAllocation(context, input, pin);
   return yield* byTakers(context, input);
 }

@@ -23,6 +23,6 @@ export function inheritedHoles(holes: readonly CidText[], edits: readonly Edit[]
 }
 
 export function* findHoles(context: EditContext, { pin }: EditBase): Procedure<readonly CidText[]> {
-  if (pin === null || !context.hasFeature('name-allocations')) return [];
+  if (pin === null) return [];
   return yield* context.runtime.call('tree.holes', { cid: pin.cid, timeoutMs: searchMs });
 }

@@ -1,6 +1,6 @@
 /**
- * Asks the editor of a name for a turn (turns.ts). An editor that does not answer, or runs release
- * 0.6, grants none, and the change then races with its edits.
+ * Asks the editor of a name for a turn (turns.ts). An editor that does not answer grants none,
+ * and the change then races with its edits.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { attempt, type Procedure } from '../../replication/machine/runtime.ts';

@@ -5,7 +5,6 @@ import type { Clock } from '../../base/clock.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { Config } from '../config/config.ts';
 import type { Warning } from '../config/warnings.ts';
-import type { Features } from '../features.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createAdminSignatures } from './admin-signatures.ts';
 import type { AccessServices } from './api.ts';
@@ -22,7 +21,6 @@ export interface AccessDeps {
   /** Throws `unavailable` while the node has not joined. */
   readonly node: () => SeedNode;
   readonly s3Url: AccessServices['s3Url'];
-  readonly features: Pick<Features, 'require'>;
   /** The files of `http.tls`, as read at the start. */
   readonly tls: TlsCredentials | null;
   readonly event: EmitEvent;

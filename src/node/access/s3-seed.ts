@@ -11,7 +11,6 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readIfThere } from '../../system/read-file.ts';
 import { s3SeedRow, seedIdOf } from '../../wire/s3-key.ts';
-import type { Features } from '../features.ts';
 import type { Node } from '../node.ts';
 import { commit } from '../replica/commit.ts';
 import type { S3Seed, Seed } from './api.ts';
@@ -69,11 +68,10 @@ export interface SeedDeps {
   readonly dataFolder: string;
   /** Throws `unavailable` while the node has not joined. */
   readonly node: () => SeedNode;
-  readonly features: Pick<Features, 'require'>;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export function createS3Seed({ dataFolder, node: nodeOf, features, onFailure }: SeedDeps): S3Seed {
+export function createS3Seed({ dataFolder, node: nodeOf, onFailure }: SeedDeps): S3Seed {
   const path = join(dataFolder, 's3.seed');
   let obtaining: Promise<Seed> | null = null;
   let held: Seed | null = null;
@@ -84,7 +82,6 @@ export function createS3Seed({ dataFolder, node: nodeOf, features, onFailure }: 
     if (!mayHold(role)) throw new AgentError('forbidden', `a ${role} does not get the S3 keys`);
     const stored = seedOf(Buffer.from((await readIfThere(path)) ?? '', 'hex'));
     if (stored.id === (await readRow(node))?.value.id) return stored;
-    await features.require('s3');
     const seed = await (role === 'master'
       ? fromVault(node).catch((cause: unknown) =>
           fromMasters(node).catch(() => Promise.reject(cause)),

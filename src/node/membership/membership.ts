@@ -31,6 +31,7 @@ import {
 } from '../../wire/node-message.ts';
 import type { Config } from '../config/config.ts';
 import type { Directory } from '../replica/peer-directory.ts';
+import { checkRelease } from '../trust/rules/release-policy.ts';
 import type { Verifier } from '../trust/verifier.ts';
 import { admitTimeoutMs, askAdmission, retryAfterMs } from './admission.ts';
 import { createJoinBlocker, hopeless } from './join-blocker.ts';
@@ -170,7 +171,7 @@ export function createMembership(deps: MembershipDeps): Membership {
           `${nodeProtocol.max}`,
       );
     if (hello.chain !== undefined) await trust.authorities.offer(hello.chain);
-    if (hello.certificate === null) return;
+    if (hello.certificate === null) return checkRelease('the new machine', hello.version);
     const certificate = await trust.learn(peer, hello.certificate);
     const own = deps.cluster();
     if (hello.epoch !== null && own.epoch !== null) {
@@ -187,6 +188,8 @@ export function createMembership(deps: MembershipDeps): Membership {
     if (hello.epoch === null) searching.set(peer, true);
     else searching.delete(peer);
     directory.hello(peer, hello, certificate, clock.now().monoMs);
+    // The directory has its version by now, so the verifier refuses its other messages too.
+    checkRelease(certificate.name, hello.version);
     for (const member of hello.members) directory.hint(member.peerId, member.addresses);
   }
 
@@ -266,7 +269,7 @@ export function createMembership(deps: MembershipDeps): Membership {
   function checkNewcomer({ peerId, name }: Certificate): void {
     const needed = releaseNeededBy(stateVersionOf(directory.configuration()));
     const runs = directory.infoOf(peerId).version;
-    if (needed === null || runs === null || directory.isMember(peerId)) return;
+    if (runs === null || directory.isMember(peerId)) return;
     if (!isOlder(runs, needed)) return;
     throw new AgentError(
       'cluster-mismatch',

@@ -81,6 +81,10 @@ const greetAgainMs = 2000;
 /** A peer that has presented no certificate by then is reported as refused. */
 const introductionMs = 5000;
 
+/** Explains a member's `not-built`: an agent registers its requests just after it has joined. */
+export const startingError = (member: string): AgentError =>
+  new AgentError('unavailable', `${member} does not answer (its agent is starting)`);
+
 export function createPeerService(deps: PeerServiceDeps): PeerService {
   const { clock, metrics } = deps;
   compileFailoverSchemas();

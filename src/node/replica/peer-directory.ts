@@ -52,6 +52,8 @@ export interface Directory {
   /** The member record, or the certificate from a non-member's hello. */
   certificateOf(peer: PeerId): Certificate | null;
   infoOf(peer: PeerId): NodeInfo;
+  /** The same as `infoOf(peer).version`, for every frame. */
+  versionOf(peer: PeerId): string | null;
   nameOf(peer: PeerId): string;
   byName(name: string): Certificate | null;
   /** The members, this node included. Before there is a configuration, all known peers. */
@@ -186,6 +188,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
         heardMs: entry?.heardMs ?? null,
       };
     },
+    versionOf: (peer) => nodes.get(peer)?.version ?? null,
     nameOf: (peer) => certificateOf(peer)?.name ?? peer,
     byName: (name) => configuration.members.find((member) => member.name === name) ?? null,
     meshPeers: () => {
@@ -209,9 +212,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
         out.set(content.peerId, {
           peerId: content.peerId,
           addresses: all.slice(0, contentAddressesMax),
-          // Every release speaks bitswap, so a false claim of TLS cannot cut a host off.
-          tls: content.tls && (known === undefined || known.tls),
-          // A false claim that it holds nothing, or needs no callers, can't cut a host off either.
+          // A false claim that it holds nothing, or needs no callers, can't cut a host off.
           onDemand: content.onDemand && (known === undefined || known.onDemand),
           callers: content.callers?.concat(known?.callers ?? []) ?? known?.callers,
         });

@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Event, Outcome } from '../../consensus/api.ts';
 import { within } from '../../system/deadline.ts';
-import { type Add, addsStateVersion, fitsAdd, simpleCommandsOf } from '../../wire/adds-command.ts';
+import { type Add, fitsAdd, simpleCommandsOf } from '../../wire/adds-command.ts';
 import {
   type Command,
   type CommandResult,
@@ -54,7 +54,6 @@ export interface ProposerDeps {
   /** The catalog may evict a session that is idle for this many entries. */
   readonly idleEntriesMax: number;
   readonly appliedIndex: () => LogIndex;
-  readonly stateVersion: () => number;
   readonly clock: Clock;
   /** The wall time that decides whether a pin has expired. */
   readonly pinWallMs: () => Ms;
@@ -212,7 +211,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
 
   /** Returns the command as an add that can share an entry, or null. */
   function addOf(command: Command, { idempotency, isAdd }: ProposeOptions): Add | null {
-    if (!isAdd || command.type !== 'batch' || deps.stateVersion() < addsStateVersion) return null;
+    if (!isAdd || command.type !== 'batch') return null;
     const { commands } = command;
     return commands.every(fitsAdd) ? { idempotency, commands } : null;
   }

@@ -58,7 +58,6 @@ export interface ReplicaDeps {
   readonly clock: Clock;
   readonly pinWallMs: () => Ms;
   /** The state version of the cluster's configuration. */
-  readonly stateVersion: () => number;
   readonly metrics: AgentMetrics;
   readonly mesh: Mesh;
   readonly stores: Stores;
@@ -182,7 +181,6 @@ export function createReplica(deps: ReplicaDeps): Replica {
     windowMax: catalogLimits.sessionSequencesMax,
     idleEntriesMax: catalogLimits.sessionEntriesMax,
     appliedIndex: () => stores.catalog.appliedIndex(),
-    stateVersion: deps.stateVersion,
     clock,
     pinWallMs: deps.pinWallMs,
     metrics,

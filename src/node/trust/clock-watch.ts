@@ -105,7 +105,7 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
       readings.set(peer, provenAheadMs({ theirMs, receivedMs, roundTripMs }));
       explained.set(peer, gossipedAheadMs(peer));
     } catch {
-      // The peer is slow, or runs a release before 0.5. An earlier reading stays.
+      // The peer is slow. An earlier reading stays.
     }
   }
 

@@ -33,6 +33,7 @@ import { makeIdentity } from './bootstrap.ts';
 import { keysOf, writeCredentials } from './credentials.ts';
 import { adviceFor, failuresText, isPassing, type JoinFailure } from './join-failure.ts';
 import { networkKeyFile } from './network-key-ring.ts';
+import { checkRelease } from './rules/release-policy.ts';
 import { createVerifier, kidOf, type Verifier } from './signatures.ts';
 import { followOffer } from './succession.ts';
 
@@ -141,12 +142,14 @@ async function dialMaster(session: JoinSession, address: string): Promise<PeerId
   const peer = await mesh.dial(address, { timeoutMs: dialTimeoutMs });
   const body = encodeNodeMessage(helloOf(token.clusterId));
   const answer = await mesh.request(peer, 'hello', body, { timeoutMs: askTimeoutMs });
-  const { certificate, chain = [] } = decodeNodeMessage('hello', helloSchema, answer);
+  const hello = decodeNodeMessage('hello', helloSchema, answer);
+  const { certificate, chain = [] } = hello;
   await followChain(session, chain);
   if (certificate === null)
     throw new AgentError('certificate-missing', `${address} shows no certificate`);
   const { role, name } = await claimsIn(session, peer, certificate);
   session.names.set(address, name);
+  checkRelease(name, hello.version);
   if (role === 'master') return peer;
   throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, not a master`);
 }

@@ -21,6 +21,7 @@ import {
   nothingShown,
   type Shown,
 } from './rules/certificate-policy.ts';
+import { refusalOfRelease } from './rules/release-policy.ts';
 import { openTrustAnchors, type TrustAnchors } from './trust-anchors.ts';
 
 export interface LastRefusal {
@@ -67,6 +68,8 @@ export interface VerifierDeps {
   readonly credentials: Credentials;
   /** Whether the peer is a member, according to this node's copy of the log. */
   readonly isMember: (peer: PeerId) => boolean;
+  /** The version that the peer has last reported; null if none. */
+  readonly versionOf: (peer: PeerId) => string | null;
   /** Called for every refusal. `event-throttle.ts` decides which of them become events. */
   readonly onRefused: (refusal: LastRefusal) => void;
 }
@@ -130,7 +133,12 @@ export async function openVerifier(deps: VerifierDeps): Promise<Verifier> {
     known: judge.known,
     isNewer: judge.isNewer,
     issued: judge.issued,
-    judge: judge.judge,
+    judge: (peer) => {
+      const verdict = judge.judge(peer);
+      if (verdict.certificate === null) return verdict;
+      const refusal = refusalOfRelease(verdict.certificate.name, deps.versionOf(peer));
+      return refusal === null ? verdict : { certificate: null, refusal };
+    },
     setIssued,
     setOwn: async (text) => {
       const next = await read(text);

@@ -1,9 +1,12 @@
 /** Finds the version to which this node returns if the trial of its update fails. */
+import { AgentError } from '../../base/error.ts';
+import { isTooOld, oldestRelease, upgradeAdvice } from '../../wire/features.ts';
 import { readState, trialVariable } from './state.ts';
 
-const firstVersion = '0.1.0';
-
-/** The returned function gives null once this process can no longer be rolled back. */
+/**
+ * The returned function gives null once this process can no longer be rolled back. Throws if the
+ * release of a rollback could not read what this one stores.
+ */
 export function createFallback(dataFolder: string): () => string | null {
   let isSettled = false;
 
@@ -12,9 +15,16 @@ export function createFallback(dataFolder: string): () => string | null {
       return readState(dataFolder)?.attempt?.from ?? null;
     } catch {
       // Without a readable state there are no further updates. The agent reports that elsewhere.
-      return process.env[trialVariable] === 'tried' ? firstVersion : null;
+      return process.env[trialVariable] === 'tried' ? oldestRelease : null;
     }
   }
+
+  const first = read();
+  if (isTooOld(first))
+    throw new AgentError(
+      'cluster-mismatch',
+      `an automatic update can't come from release ${first}; ${upgradeAdvice}`,
+    );
 
   return () => {
     const fallback = isSettled ? null : read();

@@ -4,7 +4,6 @@
  * - Each request has a row. Its key is its creation time, newest first, which makes that unique.
  * - Each request holds its CID (catalog/holds.ts).
  * - A request that replaced others still holds their CIDs, and lists them in a row of its own.
- *   Release 0.2.0 does not read that row, and counts these holds like those of any request.
  * - The id of a request begins with its creation time. One that came from ipfs-cluster has a CID
  *   for its id, and a row that gives the time.
  */

@@ -93,7 +93,6 @@ export async function createShare(
 ): Promise<{ share: ShareRow; secret: string; warnings: string[] }> {
   checkUnlimited(caller, 'write');
   const how = latestRead(timeoutMs);
-  await deps.features.require('shares');
   const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
   const { root, pin, inner, ...found } = await locate(deps, path, how);
   const warnings = await guardStored(deps, { cid: found.cid, path: inner }, allowSecret);

@@ -9,8 +9,6 @@ import { AgentError } from '../../base/error.ts';
 import { createPrng } from '../../base/prng.ts';
 import { createClusterClock } from '../../node/replica/cluster-clock.ts';
 import type { CatalogQuery } from '../../store/api.ts';
-import { stateVersionOf } from '../../wire/configuration.ts';
-import { isRecorded } from '../../wire/features.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';
@@ -63,7 +61,6 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
         term,
         mayAct: () => replica.mayAct()?.term === term,
         paused: deps.paused,
-        hasFeature: (feature) => isRecorded(stateVersionOf(directory.configuration()), feature),
         appliedIndex: node.stores.catalog.appliedIndex,
         members: () => directory.configuration().members,
         nameOf: directory.nameOf,

@@ -44,9 +44,9 @@ export interface PeerRequests {
   readonly holdings: LeaderPorts['holdings'];
   /** Asks the leader; null if none answers. */
   copies(cids: readonly CidText[], how?: Omit<Copies, 'cids'>): Promise<CopiesAnswer | null>;
-  /** null if no leader answers. A leader of an older release does not know this request. */
+  /** null if no leader answers. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
-  /** null if no leader answers. A leader of release 0.6 does not know this request. */
+  /** null if no leader answers. */
   survivors(question: Survivors): Promise<SurvivorsAnswer | null>;
   /** null if no leader answers. */
   takers(): Promise<TakersAnswer | null>;

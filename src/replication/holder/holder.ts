@@ -59,7 +59,6 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     onDropped: (cid) => {
       exceptions.remove(cid);
       garbage.dropped(cid);
-      reporter.copyChanged(cid, null);
     },
   });
   const tracker = createPinTracker(context, {
@@ -67,7 +66,6 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     added,
     drops,
     leases,
-    onHeld: (copy) => reporter.copyChanged(copy.cid, copy),
     onVouched: () => reporter.hurry(),
   });
   const scrub = createScrub(context, { store, onUrgency: () => reporter.hurry(), onAdvanced });
@@ -116,7 +114,6 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
         reporter.leaderChanged(event.waitMs ?? 0);
         break;
       case 'copy-changed':
-        reporter.copyChanged(event.status.cid, event.status);
         tracker.noticed(event.status);
         // After the store's table was rebuilt, every copy is hashed again as if it were fetched.
         if (event.status.state === 'pinned' && tracker.hasOverflowed()) onAdvanced();

@@ -33,7 +33,6 @@ function* proveAll(
   }
   // Without a proof, the leader has the whole copy re-hashed, which reports the cause.
   return (yield* runtime.all(picks.map(prove))).map((outcome) => {
-    if (!outcome.ok && outcome.error.code === 'conflict') throw outcome.error; // it is not judged
     if (!outcome.ok) return { proof: null };
     return outcome.value === null ? null : { proof: outcome.value };
   });

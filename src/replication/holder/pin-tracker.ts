@@ -37,8 +37,6 @@ export interface PinTrackerDeps {
   readonly added: AddedCopies;
   readonly drops: Drops;
   readonly leases: Leases;
-  /** A new or changed pin already has its copy here, which the leader may not know. */
-  readonly onHeld: (copy: CopyStatus) => void;
   /** `through` has changed in a way that the leader is waiting for. */
   readonly onVouched: () => void;
 }
@@ -215,7 +213,6 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
         continue;
       }
       const isComplete = copy?.state === 'pinned';
-      if (pin !== null && isComplete) deps.onHeld(copy);
       if (pin === null || copy === undefined || (wanted && isComplete)) exceptions.remove(cid);
       else list(copy);
       if (copy !== undefined && drops.isCandidate(cid, pin)) findings.needless.push(cid);

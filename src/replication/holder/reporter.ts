@@ -3,8 +3,7 @@
  * then the changes, and empty reports as heartbeats. A lost report costs one period, because the
  * leader sees the gap in the sequence and asks for a full one.
  *
- * A report lists only the exceptions. A leader of release 0.1.0 needs every copy instead, so a full
- * report begins with an empty part, whose answer tells which kind the leader takes.
+ * A report lists only the exceptions.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -42,8 +41,6 @@ export interface ReporterDeps {
 export interface Reporter {
   start(): void;
   leaderChanged(waitMs: Ms): void;
-  /** Any copy has changed; null if it is gone. */
-  copyChanged(cid: CidText, status: CopyStatus | null): void;
   /** An exception has changed; null if it has ended. */
   exceptionChanged(cid: CidText, status: CopyStatus | null): void;
   /** Sends the next report without waiting for the period. */
@@ -52,11 +49,9 @@ export interface Reporter {
 
 interface Part extends Partial<Pick<Report, 'full' | 'more' | 'gone'>> {
   readonly pins: readonly CopyStatus[];
-  /** Absent in a list of all copies, and before the last part of a full report. */
+  /** Absent before the last part of a full report. */
   readonly state?: HolderState;
 }
-
-type Listing = 'exceptions' | 'all';
 
 export function createReporter(context: HolderContext, deps: ReporterDeps): Reporter {
   const { runtime, limits } = context;
@@ -65,8 +60,8 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
   let seq = 0;
   /** The leader that has a full report and all changes since, apart from the pending ones. */
   let reportedTo: PeerId | null = null;
-  /** What the current leader gets; null until it has answered. */
-  let listing: Listing | null = null;
+  /** Whether the current leader has answered the first part of a full report. */
+  let isReporting = false;
   let sentState: HolderState = { type: 'starting', forMs: 0 };
   let firstDelayMs: Ms = 0;
 
@@ -139,21 +134,10 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     return !(yield* deliverPart(leader, { pins: all.slice(at), state: stateToSend() })).resend;
   }
 
-  function* sendCopies(leader: PeerId): Procedure<boolean> {
-    for (let after: CidText | null = null; ;) {
-      const range = { after, limit: limits.report };
-      const pins: readonly CopyStatus[] = yield* runtime.call('store.pins', range);
-      const more = pins.length === limits.report;
-      if ((yield* deliverPart(leader, { pins, more })).resend) return false;
-      if (!more) return true;
-      after = pins.at(-1)?.cid ?? null;
-    }
-  }
-
   function* sendAll(leader: PeerId): Procedure {
-    const { byException } = yield* deliverPart(leader, { pins: [], full: true, more: true });
-    listing = byException ? 'exceptions' : 'all';
-    if (yield* byException ? sendExceptions(leader) : sendCopies(leader)) reportedTo = leader;
+    yield* deliverPart(leader, { pins: [], full: true, more: true });
+    isReporting = true;
+    if (yield* sendExceptions(leader)) reportedTo = leader;
     else hurried.raise();
   }
 
@@ -162,15 +146,14 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     for (const [cid] of batch) pending.delete(cid);
     const pins = batch.flatMap(([, status]) => status ?? []);
     const gone = batch.flatMap(([cid, status]) => (status === null ? [cid] : []));
-    const claim = listing === 'exceptions' && { state: stateToSend() };
-    const answer = yield* deliver(leader, { pins, gone, ...claim });
+    const answer = yield* deliver(leader, { pins, gone, state: stateToSend() });
     if (!answer.leads || answer.resend) forgetLeader();
     if (answer.resend) hurried.raise();
   }
 
   function forgetLeader(): void {
     reportedTo = null;
-    listing = null;
+    isReporting = false;
     pending.clear();
   }
 
@@ -197,18 +180,15 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     }
   }
 
-  const changedIn = (kind: Listing) => (cid: CidText, status: CopyStatus | null) => {
-    if (listing !== kind) return;
-    pending.set(cid, status);
-    hurried.raise();
-  };
-
   return {
     start: () => runtime.spawn(failureText, loop()),
-    copyChanged: changedIn('all'),
-    exceptionChanged: changedIn('exceptions'),
+    exceptionChanged: (cid, status) => {
+      if (!isReporting) return;
+      pending.set(cid, status);
+      hurried.raise();
+    },
     hurry: () => {
-      if (listing !== null) hurried.raise();
+      if (isReporting) hurried.raise();
     },
     leaderChanged: (waitMs) => {
       firstDelayMs =

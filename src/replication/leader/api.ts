@@ -7,7 +7,6 @@ import type { Prng } from '../../base/prng.ts';
 import type { Copies } from '../../prediction/objections.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { StandInsAnswer, StandInsWanted } from '../../wire/edit-protocol.ts';
-import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type {
   CopiesAnswer,
@@ -103,7 +102,6 @@ export interface LeaderView {
   readonly mayAct: () => boolean;
   readonly paused: () => boolean;
   /** Whether the log records that every member has the feature. */
-  readonly hasFeature: (feature: Feature) => boolean;
   readonly appliedIndex: () => LogIndex;
   readonly members: () => readonly Certificate[];
   readonly nameOf: (peer: PeerId) => string;

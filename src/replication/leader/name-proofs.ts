@@ -23,7 +23,7 @@ export interface NameProofs {
   ask(name: string, position: Position): void;
   /** Whether the holder has re-hashed that version or a later one a moment ago. */
   isProved(name: string, peer: PeerId, version: LogIndex): boolean;
-  /** Whether the holder drops each state before its re-hash ends, as release 0.5 does. */
+  /** Whether the holder drops each state before its re-hash ends. */
   isUnprovable(name: string, peer: PeerId): boolean;
   /** Voids the proofs of a node, or of all nodes, and also the re-hashes under way. */
   forget(peer?: PeerId): void;

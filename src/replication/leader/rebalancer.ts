@@ -149,7 +149,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     return false;
   }
 
-  /** Asks each possible giver for the sizes of its copies. One of an older release gives none. */
+  /** Asks each possible giver for the sizes of its copies. */
   function* measure(pins: readonly PinCopies[], giversOf: (states: PinCopies) => PeerId[]) {
     const sizes = new Map(pins.map(({ pin }) => [pin.cid, new Map<PeerId, CopySize>()]));
     const asked = pins.flatMap((states) => giversOf(states).map((to) => ({ to, ...states.pin })));

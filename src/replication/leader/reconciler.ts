@@ -252,7 +252,6 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const isAdded = (cid: CidText): boolean => (examined.get(cid)?.strays.length ?? 0) > 0;
     const actions = made.actions.flatMap((action): Change[] => {
       const { cid } = action;
-      if (!context.hasFeature('awaited-copies')) return [];
       if (action.type === 'allocate')
         return cids.has(cid) || isAdded(cid) ? [{ ...action, isAwaited: true }] : [];
       // The edits of a name ask for stand-ins instead.

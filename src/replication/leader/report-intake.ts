@@ -1,6 +1,5 @@
 /**
- * Takes a node's report into the observed state. Reports of older releases are translated here, so
- * the rest of the leader knows only claims.
+ * Takes a node's report into the observed state. The rest of the leader knows only claims.
  *
  * A node may hold copies that belong to no pin: an add in progress, or everything that a restored
  * catalog lacks. Only a bounded number of the most recent of those is kept, so that made-up copies

@@ -23,11 +23,6 @@ interface Walk {
   countedMs: Ms;
 }
 
-interface Challenge {
-  readonly nonce: string;
-  readonly descends: boolean;
-}
-
 /** Challenges the nodes for as long as the machine runs. */
 export function* sampleCopies(
   context: LeaderContext,
@@ -57,21 +52,14 @@ export function* sampleCopies(
   }
 
   /** The node's proof, or null if it has none. Fails if it does not answer. */
-  function* challenge(peer: PeerId, cid: CidText, how: Challenge): Procedure<string | null> {
-    const { nonce } = how;
-    const node = observed.node(peer);
+  function* challenge(peer: PeerId, cid: CidText, nonce: string): Procedure<string | null> {
     const pick = Number.parseInt(nonce.slice(0, 10), 16);
-    const blockIndex = pick % Math.max(1, node?.listed.get(cid)?.status.blocks ?? 1);
-    // A node that lists all its copies is of release 0.1.0, and knows only the first form.
-    const order =
-      node?.claim.type === 'listing'
-        ? ({ type: 'challenge', cid, blockIndex, nonce } as const)
-        : { type: 'challenges' as const, picks: [{ cid, pick }], ...how };
+    const order = { type: 'challenges' as const, picks: [{ cid, pick }], nonce, descends: true };
     const asked = { to: peer, order, timeoutMs: challengeMsMax };
     const outcome = yield* attempt(runtime.call('order', asked));
     const code = outcome.ok ? null : outcome.error.code;
     if (code === null || code === 'timeout') observed.setMute(peer, code !== null);
-    if (outcome.ok) return outcome.value.proofs?.[0]?.proof ?? outcome.value.proof;
+    if (outcome.ok) return outcome.value.proofs?.[0]?.proof ?? null;
     if (code === 'damaged' || code === 'not-found') return null;
     throw outcome.error;
   }
@@ -84,12 +72,11 @@ export function* sampleCopies(
       const node = cluster.nodes.get(one);
       return node !== undefined && isVerified(copyStateOf(pin, node, cluster));
     });
-    // All holders must count the blocks alike, and older releases can't descend.
-    const how = { nonce: context.nonce(), descends: !context.isUpdating() };
+    const nonce = context.nonce();
     // A mute node is asked only to learn whether it answers again.
-    if (isMute) yield* attempt(challenge(peer, pin.cid, how));
+    if (isMute) yield* attempt(challenge(peer, pin.cid, nonce));
     if (!holders.includes(peer)) return;
-    const outcomes = yield* runtime.all(holders.map((one) => challenge(one, pin.cid, how)));
+    const outcomes = yield* runtime.all(holders.map((one) => challenge(one, pin.cid, nonce)));
     const proofs = outcomes.flatMap((outcome) => (outcome.ok && outcome.value) || []);
     for (const [i, holder] of holders.entries()) {
       const outcome = outcomes[i];

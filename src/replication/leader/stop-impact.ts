@@ -366,13 +366,12 @@ export function* stopImpactOf(
 ): Procedure<StopImpact> {
   const { runtime } = context;
   const endMs = runtime.nowMs() + waitMs;
-  const canSeal = context.hasFeature('edit-entries');
   let question = yield* questionOn(context, peer, deps);
   for (;;) {
     const begunMs = runtime.nowMs();
     const { drain } = question;
     const { isPending, maySeal, ...impact } = yield* assess(context, question, deps);
-    if (canSeal && maySeal && drain?.isSealed === false && context.mayAct()) {
+    if (maySeal && drain?.isSealed === false && context.mayAct()) {
       // If this fails, the answer says that the drain is not sealed.
       yield* attempt(runtime.call('propose', sealOf(drain)));
       question = yield* questionOn(context, peer, deps);
@@ -381,7 +380,7 @@ export function* stopImpactOf(
     const tookMs = runtime.nowMs() - begunMs;
     const idleMs = Math.max(pollMs, tookMs);
     if (!isPending || runtime.nowMs() + idleMs + tookMs > endMs)
-      return { ...impact, peer, ...(canSeal && { isSealed: drain?.isSealed ?? false }) };
+      return { ...impact, peer, isSealed: drain?.isSealed ?? false };
     yield* runtime.sleep(idleMs);
   }
 }

@@ -15,7 +15,7 @@ export type NodeCause =
   | 'rehashing' // it has found damage, and is re-hashing all its copies
   | 'store-down'
   | 'overflow' // it has more exceptions than a report may list
-  | 'unstated'; // a node of release 0.2.0 vouches for nothing, and does not say why
+  | 'unstated'; // it vouches for nothing, for a reason that only a later release knows
 
 /** What a node says about the copies that it does not list. */
 export type Claim =
@@ -26,7 +26,7 @@ export type Claim =
       /** Since when `through` has stood still behind the leader's catalog, or null. */
       readonly behindSinceMs: Ms | null;
     }
-  /** The node lists every copy that it has. */
+  /** Only the listed copies are known, as in the middle of a full report. */
   | { readonly type: 'listing' }
   | {
       readonly type: 'none';

@@ -35,10 +35,8 @@ export interface IndexerDeps {
   };
   readonly packs: PackReader;
   readonly packStore: PackStore;
-  /** False while a member may need the results in the log. */
-  readonly mayPack: () => Promise<boolean>;
-  /** False while a member cannot search layers. */
-  readonly mayLayer: () => Promise<boolean>;
+  /** Whether the index takes a version as its difference to another. */
+  readonly mayLayer: boolean;
   readonly extractor: Extractor;
   readonly embedder: Embedder;
   readonly room: DiskRoom;
@@ -151,23 +149,18 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const isText = job.value.stage === 'text';
     // The packs of a removed base get the copies of a version that shows them.
     const source = pin ?? (await pinsShowing(reader, log.cid))[0] ?? null;
-    const packs = source !== null && (await deps.mayPack());
-    const writePack = packs
-      ? packWriterOf(deps.packStore, { ...source, cid: log.cid }, storeWithRoom)
-      : null;
+    const writePack =
+      source && packWriterOf(deps.packStore, { ...source, cid: log.cid }, storeWithRoom);
     const { model } = embedder;
     try {
       if (isText && pin === null) {
         const hasRoom = writePack !== null && (await deps.room.whyWaiting()) === null;
         const how = { readPack: deps.packStore.read, writePack: hasRoom ? writePack : null };
         await runRemovalJob({ reader, ...how, embeds: model !== null }, log);
-      } else if (source === null) await log.finish();
-      else if (isText) {
-        const mayLayer = await deps.mayLayer();
-        await runTextJob({ ...deps, model, mayLayer, largeJobs, writePack }, log, source.name);
-      } else if (job.value.stage === 'vectors') await runVectorJob({ ...deps, writePack }, log);
-      else if (writePack !== null) await runPackJob(reader, log, writePack);
-      else throw new AgentError('unavailable', 'a member may still need its results in the log');
+      } else if (source === null || writePack === null) await log.finish();
+      else if (isText) await runTextJob({ ...deps, model, largeJobs, writePack }, log, source.name);
+      else if (job.value.stage === 'vectors') await runVectorJob({ ...deps, writePack }, log);
+      else await runPackJob(reader, log, writePack);
     } catch (thrown) {
       if (thrown instanceof Interrupted) return;
       const { code, message } = asAgentError(thrown);

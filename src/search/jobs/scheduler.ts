@@ -7,7 +7,6 @@ import { AgentError } from '../../base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { IndexerAnswer } from '../../wire/indexer-message.ts';
 import { isPackPin } from '../../wire/pin-kind.ts';
-import { createOutdatedPins, type OutdatedPins, queuedMax } from '../legacy/outdated-pins.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import {
   cidIn,
@@ -16,6 +15,7 @@ import {
   type Row,
   requestIndexing,
 } from '../plan/rows.ts';
+import { createOutdatedPins, type OutdatedPins, queuedMax } from './outdated-pins.ts';
 import type { RowReader } from './row-reader.ts';
 
 export interface SchedulerDeps {
@@ -39,8 +39,7 @@ export interface SchedulerDeps {
 const answerLastsMs: Ms = 2000;
 const groupsPerBatch = 200;
 
-const isCurrent = ({ indexer = 1 }: IndexerAnswer): boolean => indexer >= indexerVersion;
-const packs = (answer: IndexerAnswer): boolean => answer.packs === true;
+const isCurrent = ({ indexer }: IndexerAnswer): boolean => indexer >= indexerVersion;
 
 interface RemovedPins {
   /** Passes the next ones to `handle`, again if it throws. Returns whether there may be more. */
@@ -85,7 +84,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   const { reader } = deps;
   let leading: { term: Term; removed: RemovedPins; sweptIndex: LogIndex | null } | null = null;
   let answers: { atMs: Ms; indexers: (Indexer & IndexerAnswer)[] } | null = null;
-  let outdated: { term: Term; packs: boolean; pins: OutdatedPins } | null = null;
+  let outdated: { term: Term; pins: OutdatedPins } | null = null;
   /** Reading resumes here, so that pins that cannot be assigned never hide the others. */
   const cursors: Record<'queue' | 'embed', string | null> = { queue: null, embed: null };
 
@@ -96,7 +95,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
       const found = asked.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
       answers = { atMs: performance.now(), indexers: found };
       // The work of an outdated node has to be done again after its upgrade.
-      if (!found.every(isCurrent) || (outdated?.packs && !found.every(packs))) outdated = null;
+      if (!found.every(isCurrent)) outdated = null;
     }
     return answers.indexers;
   }
@@ -147,12 +146,10 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
 
   /** Queues some of the pins that an earlier release indexed, once no node would do the same. */
   async function refresh(term: Term): Promise<boolean> {
-    if (outdated?.term === term && outdated.packs && outdated.pins.isDone()) return false;
+    if (outdated?.term === term && outdated.pins.isDone()) return false;
     const able = await indexers();
     if (able.length === 0 || !able.every(isCurrent) || (await deps.mustWait())) return false;
-    const allPack = able.every(packs);
-    if (outdated?.term !== term || outdated.packs !== allPack)
-      outdated = { term, packs: allPack, pins: createOutdatedPins(reader, allPack) };
+    if (outdated?.term !== term) outdated = { term, pins: createOutdatedPins(reader) };
     if (outdated.pins.isDone()) return false;
     await outdated.pins.next(
       async (commands) =>

@@ -8,7 +8,6 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
-import { isReadAlike, versionUpTo } from '../legacy/outdated-pins.ts';
 import type { PackReader } from '../packs/pack-reader.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
 import { begunMarker, idOf, indexerVersion, putRow, type Values } from '../plan/rows.ts';
@@ -16,6 +15,7 @@ import { beginLayer, type LayerDeps } from './begin-layer.ts';
 import { writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import { layerOf } from './layer-rows.ts';
+import { isReadAlike, versionUpTo } from './outdated-pins.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';
 import { packRequest, packsOf, removePacks } from './pin-packs.ts';
 import { deleteRows } from './removal-job.ts';
@@ -26,8 +26,7 @@ export interface TextJobDeps extends LayerDeps {
   readonly extractor: Extractor;
   /** Whether every member can search a layer. */
   readonly mayLayer: boolean;
-  /** null while results must go into the log. */
-  readonly writePack: WritePack | null;
+  readonly writePack: WritePack;
   /** Jobs with a long listing wait for each other, because each keeps its listing in memory. */
   readonly largeJobs: Semaphore;
 }
@@ -143,13 +142,13 @@ export async function runTextJob(deps: TextJobDeps, jobLog: JobLog, name: string
     const { model, isPacked } = marker.value;
     return jobLog.finish(
       putRow('pin', cid, { ...marker.value, indexer: indexerVersion }),
-      ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
+      ...(isPacked ? [] : await packRequest(reader, cid)),
       ...(deps.model !== null && model === null ? [putRow('embed', cid, {})] : []),
     );
   }
   // Rows in packs cannot be replaced one by one.
   const keepsRows = marker?.value.hasText === true && (await packsOf(reader, cid)).length === 0;
-  const packs = writePack !== null && !keepsRows;
+  const packs = !keepsRows;
   const written = {
     hasSections: resumeAfter !== null || keepsRows,
     next: Number(resumeAfter ?? -1) + 1,
@@ -185,7 +184,7 @@ export async function runTextJob(deps: TextJobDeps, jobLog: JobLog, name: string
   const isPacked = packs && resumeAfter === null;
   await log.finish(
     putRow('pin', cid, { indexer, hasText: true, model: null, ...(isPacked && { isPacked }) }),
-    ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
+    ...(isPacked ? [] : await packRequest(reader, cid)),
     ...(error === null ? [] : [putRow('failed', idOf(cid, written.next), { path: '', error })]),
     ...(deps.model !== null && written.hasSections ? [putRow('embed', cid, {})] : []),
   );

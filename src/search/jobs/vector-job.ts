@@ -44,8 +44,7 @@ export interface VectorJobDeps {
   readonly reader: RowReader;
   readonly packs: PackReader;
   readonly embedder: Embedder;
-  /** null while results must go into the log. */
-  readonly writePack: WritePack | null;
+  readonly writePack: WritePack;
 }
 
 /** The key of the last section that an earlier attempt has embedded into a pack, or null. */
@@ -79,7 +78,7 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
   const model = embedder.model ?? '';
   const collection = collectionOf(model);
   const [marker] = await reader.rows('pin', [cid]);
-  const isPacked = writePack !== null && marker?.value.isPacked === true;
+  const isPacked = marker?.value.isPacked === true;
   const log = isPacked ? createPackingLog(jobLog, writePack) : jobLog;
 
   /** The chunks that have no vector yet. It removes the vectors of a section that is cut anew. */
@@ -151,6 +150,6 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
   const done = { indexer, hasText: true, model, ...(kept !== undefined && { kept }) };
   await log.finish(
     putRow('pin', cid, { ...done, ...(isPacked && { isPacked }) }),
-    ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
+    ...(isPacked ? [] : await packRequest(reader, cid)),
   );
 }

@@ -15,12 +15,7 @@ import { createEditChecks, type EditChecks } from './edit-checks.ts';
 import { createModelDisk, type ModelDisk } from './model-disk.ts';
 import { createModelFolders, type ModelFolders } from './model-folders.ts';
 import { createNameCopyChecks, type NameCopyChecks } from './name-copy-checks.ts';
-import {
-  type CallName,
-  type ReplicaProcess,
-  type ReplicaProcessDeps,
-  startReplicaProcess,
-} from './replica-process.ts';
+import { type CallName, type ReplicaProcess, startReplicaProcess } from './replica-process.ts';
 
 const syncMs: Ms = 30;
 
@@ -35,8 +30,6 @@ export interface Fleet {
   copiesDefault: Copies;
   /** The blocks of all content that users have made. */
   readonly contents: Map<CidText, readonly CidText[]>;
-  /** The nodes that run an older release, from their next start on. */
-  readonly releases: Map<PeerId, ReplicaProcessDeps['release']>;
   /** As of the newest committed entry. */
   tagsOf(peer: PeerId): Tags;
   query<Name extends QueryName>(name: Name, args: QueryArgs<Name>): QueryResult<Name>;
@@ -53,7 +46,6 @@ export interface Fleet {
 export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
   const { queue } = world;
   const contents: Fleet['contents'] = new Map();
-  const releases: Fleet['releases'] = new Map();
   const blocksOf = (cid: CidText): readonly CidText[] => contents.get(cid) ?? [cid];
   const disks = new Map<PeerId, ModelDisk>();
   const catalog = openCatalogView(world.log);
@@ -76,7 +68,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
   }
 
   function start(node: SimNode): ReplicaProcess {
-    const own = { node, catalog, disk: diskOf(node), release: releases.get(node.id) ?? 'current' };
+    const own = { node, catalog, disk: diskOf(node) };
     const shared = {
       world,
       blocksOf,
@@ -128,7 +120,6 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
     copiesDefault: { min: 2, max: 2 },
     query: (name, args) => catalog.query(world.log.history().length, name, args),
     contents,
-    releases,
     tagsOf: (peer) => catalog.query(world.log.history().length, 'nodes.tags', {})[peer] ?? {},
     diskOf,
     processOf,

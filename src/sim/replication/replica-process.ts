@@ -55,8 +55,6 @@ export interface ReplicaProcessDeps {
   readonly nameCopies: NameCopyChecks;
   readonly folders: ModelFolders;
   readonly copiesDefault: () => Copies;
-  /** The node's reports have the form of this release. */
-  readonly release: '0.1.0' | '0.2.0' | 'current';
   readonly processOf: (peer: PeerId) => ReplicaProcess | null;
   /** Begins a call of the holder or the editor, now or later. */
   readonly onCall: (name: CallName, begin: () => void) => void;
@@ -177,14 +175,10 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       const { state } = report;
       const upTo = state?.type === 'vouching' ? null : state?.rehashed?.upTo;
       if (upTo !== undefined) checks.onVouch(node, { damageMs, isLinked, upTo });
-      const sent = deps.release === 'current' ? report : { ...report, state: undefined };
       callPeer<ReportAnswer>(
         { to: leader, timeoutMs: reportTimeoutMs },
-        (peer, answer) => peer.takeReport(node.id, sent, answer),
-        (outcome) => {
-          const listsAll = outcome.ok && deps.release === '0.1.0';
-          done(listsAll ? { ok: true, value: { ...outcome.value, byException: false } } : outcome);
-        },
+        (peer, answer) => peer.takeReport(node.id, report, answer),
+        done,
       );
     },
   };
@@ -264,7 +258,6 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     },
     isDraining: (peer) => node.catalog.maintenance().drained.includes(peer),
     // An editor that lags behind the upgrade still chooses the holders itself.
-    hasFeature: () => deps.release === 'current',
     copiesDefault: deps.copiesDefault,
     isSearchEnabled: () => false,
   });
@@ -316,7 +309,6 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
         graceMs: () => graceMs,
         repairBytesPerSecond: () => 200_000,
         rebalances: () => true,
-        hasFeature: () => true,
         isUpdating: () => false,
       },
       { limits, prng: prng.fork(), nonce: () => prng.hex(16) },
@@ -377,7 +369,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       if (driver === undefined) answer(failure('not-leader'));
       else driver.request('takers', null, answer);
     };
-    if (status.leader === null || deps.release !== 'current') done(failure('no-quorum'));
+    if (status.leader === null) done(failure('no-quorum'));
     else callPeer({ to: status.leader, timeoutMs: takersTimeoutMs }, serve, done);
   }
 

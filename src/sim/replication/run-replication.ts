@@ -80,8 +80,6 @@ function burn({ fleet, plan, roster, users, editUsers, prng }: Run, options: See
   world.network.setWeather(weather);
   world.queue.runUntil(world.queue.nowMs() + plan.chaosMs);
   isOver = true;
-  for (const { id, number } of world.nodes)
-    if (fleet.releases.delete(id)) world.end(number, 'kill');
   faults.stopAll();
   storeFaults.stopAll();
   maintenance.finish();
@@ -130,11 +128,7 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
   if (prng.chance(0.6))
     for (const node of world.nodes) fleet.diskOf(node).capacity = prng.pick(capacities);
   const users = createUsers(fleet, prng.fork());
-  if (prng.chance(0.2))
-    fleet.releases.set(prng.pick(world.nodes).id, prng.pick(['0.1.0', '0.2.0'] as const));
-  // Beside an older release, edits take another way.
-  const editUsers =
-    fleet.releases.size === 0 && seed % 2 === 1 ? createEditUsers(fleet, prng.fork()) : null;
+  const editUsers = seed % 2 === 1 ? createEditUsers(fleet, prng.fork()) : null;
   if (editUsers !== null)
     fleet.copiesDefault = { min: prng.pick([1, 2, 2]), max: prng.pick([2, 3]) };
   const run = { fleet, plan, roster, users, editUsers, prng };

@@ -32,7 +32,7 @@ export const Member = z.object({
   dialable: flag.nullable(),
   notDialledBy: texts,
   incarnation: int.nullable(),
-  engine: text.optional().describe('Absent until it reports, and before release 0.6'),
+  engine: text.optional().describe('Absent until it reports'),
   usage: z
     .object({
       cpuPercent: number.nullable(),

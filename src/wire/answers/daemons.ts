@@ -53,7 +53,7 @@ export const Daemon = z.object({
   unenforced: texts,
   /** Notes on ports that were replaced, and on settings that have no effect. */
   notes: texts,
-  /** The restart that is under way and has not failed. Releases before 0.6 omit these three. */
+  /** The restart that is under way and has not failed. */
   plannedRestart: z.object({ reason: text, until: time }).nullable().optional(),
   /** What has changed since it started, and takes effect at its next start. */
   pendingRestart: texts.optional(),

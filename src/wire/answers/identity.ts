@@ -92,7 +92,4 @@ export const NetworkKeys = z.object({
       file: text.nullable(),
     }),
   ),
-  secretKeptFor: texts
-    .optional()
-    .describe("Of a rotation: the members before 0.7, for which ipfs-cluster's secret stays"),
 });

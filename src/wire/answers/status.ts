@@ -101,7 +101,7 @@ export const Replication = z.object({
     .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))
     .optional()
     .describe('Storing members whose copies do not count; overdue ones are repaired like a loss'),
-  /** Absent for the first seconds of a leader, and with one of an older release. */
+  /** Absent for the first seconds of a leader. */
   rebalance: rebalanceSchema.optional(),
   bytesStored: number,
   bytesFree: number,

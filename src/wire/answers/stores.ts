@@ -29,7 +29,7 @@ export const Usage = z.object({
   labels: z
     .array(z.object({ key: text, value: text, pins: int, bytes: number, bytesWithCopies: number }))
     .describe('The labels with the most bytes, by the sizes that their pins record'),
-  oldVersions: OldVersions.optional().describe('Releases before 0.6 leave it out'),
+  oldVersions: OldVersions.optional(),
 });
 
 const result = z.object({

@@ -9,7 +9,7 @@ import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { readCar } from '../../../src/content/formats/car-file.ts';
 import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
-import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
+import { mendSizes } from '../../../src/content/formats/malformed/malformed-sizes.ts';
 import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
 import { decodeAnswers } from '../../../src/content/transfer/network/bitswap-messages.ts';
 import { decodeDhtAnswer } from '../../../src/content/transfer/network/dht-messages.ts';

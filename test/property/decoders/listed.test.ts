@@ -130,7 +130,7 @@ const own: Readonly<Record<string, string>> = {
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/transfer/legacy/block-server.ts': 'names that this very module gave to bitswap',
   'content/formats/file-nodes.ts': 'none: it only encodes dag-pb',
-  'content/formats/legacy/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
+  'content/formats/malformed/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
   'content/formats/dag-edges.ts': 'a verified block that linksOf has decoded before',
   'content/formats/objects/stored-object.ts': 'a CID that decodeEntryNode has found in a link',
   'content/formats/hash-only.ts': 'blocks that it has encoded itself',

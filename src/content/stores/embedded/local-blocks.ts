@@ -1,7 +1,7 @@
 /**
  * The bytes of the embedded store: small blocks are rows, and large ones are files. A small block
- * is a file if an older release wrote it, or while such a release may still return. It is read
- * where it is, and never moved. If a block is in both places, the row counts.
+ * is a file if a release up to 0.2.0 wrote it. It is read where it is, and never moved. If a
+ * block is in both places, the row counts.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -25,8 +25,6 @@ export interface LocalBlocks extends OwnBlockFiles {
   readonly readRows: BlockRows['readMany'];
   sizeOf(key: BlockKey): number | null;
   placeOf(key: BlockKey, bytes: number | null): string;
-  /** Whether new small blocks become rows. Existing rows are read in any case. */
-  setWritesRows(writesRows: boolean): void;
   /** Describes a loss of many blocks since the store was opened, or returns null. */
   findDamage(): string | null;
   close(): void;
@@ -51,14 +49,12 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
       .filter((name) => name.length === 2)
       .map((name) => join(blocks, name)),
   );
-  let writesRows = false;
 
   const hasRow = (key: BlockKey): boolean => rows.sizeOf(key) !== null;
 
   async function writeFile(key: BlockKey, bytes: Uint8Array): Promise<void> {
     await files.write(key, bytes);
     shards.add(dirname(blockFileOf(dir, key)));
-    if (bytes.length <= rowBytesMax && hasRow(key)) await rows.remove(key);
   }
 
   async function remove(key: BlockKey): Promise<void> {
@@ -98,7 +94,7 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
 
   return {
     write: (key, bytes) =>
-      writesRows && bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
+      bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
     read,
     readRows: rows.readMany,
     remove,
@@ -113,9 +109,6 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     placeOf,
     check: rows.check,
     sizeOf: (key) => rows.sizeOf(key) ?? sizeOfFile(blockFileOf(dir, key)),
-    setWritesRows: (next) => {
-      writesRows = next;
-    },
     findDamage: () => rows.findDamage() ?? findDeletedShard(),
     close: rows.close,
   };

@@ -22,6 +22,7 @@ const tlsOptions = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } 
 const offsets = { flags: 5, publicKey: 6, signature: 38, end: 102 };
 
 /** `isLeg`: the connection is dialled for a circuit, and a token follows (circuits.ts). */
+/** A member of release 0.7 makes circuits only with hosts that say `knowsCircuits`. */
 const helloFlags = { answersRequests: 1, takesPushes: 2, knowsCircuits: 4, isLeg: 8 } as const;
 
 export const hasFlag = (of: Pick<Secured, 'flags'>, flag: keyof typeof helloFlags): boolean =>

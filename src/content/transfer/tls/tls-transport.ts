@@ -6,7 +6,7 @@ import type { Ms } from '../../../base/brand.ts';
 import { AgentError, errorText } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
 import { remoteAddressOf, socketOptions } from '../content-port.ts';
-import type { Transport, TransportDeps } from '../transport.ts';
+import type { BlockRequests, TransportDeps, Want } from '../transport.ts';
 import { createCircuitCaller } from './circuit-caller.ts';
 import { createHub } from './circuits.ts';
 import { decodeHubCall, decodePeer, type Frame, frameTypes } from './frames.ts';
@@ -44,7 +44,16 @@ type KnownLink = Link & { readonly origin: Origin };
 
 const isCircuit = ({ origin }: KnownLink): boolean => origin.type === 'circuit';
 
-export interface TlsTransport extends Transport {
+export interface TlsTransport extends BlockRequests {
+  /** Takes over an inbound connection. Resolves when its handshake has passed or failed. */
+  accept(socket: Socket): Promise<void>;
+  dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void>;
+  connected(peerId: string): boolean;
+  /** One message; rejects if it could not be sent. */
+  send(peerId: string, wants: readonly Want[]): Promise<void>;
+  /** Disconnects the peers that are no longer admitted. */
+  dropStrangers(): void;
+  stop(): Promise<void>;
   /** Whether the peer is connected only through another member. */
   isIndirect(peer: string): boolean;
   /** Closes the links to such peers that have been idle this long, unless the peer dialled. */
@@ -63,8 +72,7 @@ export function createTlsTransport(
   const dialling = new Set<Socket>();
 
   const linkOf = (peer: string, type: Origin['type']): KnownLink | null =>
-    links.get(peer)?.findLast((one) => one.origin.type === type && hasFlag(one, 'knowsCircuits')) ??
-    null;
+    links.get(peer)?.findLast((one) => one.origin.type === type) ?? null;
   const hub = createHub({
     limit: deps.limit,
     linkFrom: (peer) => linkOf(peer, 'accepted') ?? linkOf(peer, 'dialled'),

@@ -37,7 +37,7 @@ export function judgeBranch(
     return { type: 'other', why: `the snapshot is of another branch: ${why}` };
   }
   if (isDisputed) return { type: 'unknown', why: disputeText };
-  // Members before 0.7 export, but don't tell their blocks.
+  // A member has exported it, so it is of that member's branch.
   if (isExport) return { type: 'shared' };
   if (synced.length === 0 && !hadSyncedNode) return { type: 'unchecked', why: nothingToCompare };
   const why = `no synced node has confirmed the snapshot's head at height ${head.height}`;

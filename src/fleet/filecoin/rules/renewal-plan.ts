@@ -82,7 +82,7 @@ export function chooseOrigin(order: RenewalOrder, facts: OrderFacts): SnapshotOr
   // A file in the setting served the first start, and is old by now.
   if (!order.fromMember && setting !== undefined && isUrl(setting)) return originNamed(setting);
   const archive = order.fromMember ? undefined : archiveOf(facts.genesis);
-  // Orders that are written for 0.6 confirm at once, and expect a member's export.
+  // A confirmation covers a member's export, but not a download that the order does not name.
   const exports = order.confirm && hasDonor && archive?.exportMemoryBytes === null;
   if (archive !== undefined && !exports) throw confirmationError(archive.url, facts);
   if (hasDonor) return { type: 'export' };

@@ -58,7 +58,6 @@ export function createShares(
       prefix: sharePathPrefix + secret,
       cacheControl: noStore,
       pageCacheControl: noStore,
-      isLenient: false,
       open,
     };
     const asked = { request, reply, start: startOf(share.cid), mount };

@@ -163,7 +163,7 @@ export function createSites(
     else if (!hasOwnOrigin) reply.header('content-security-policy', sandbox);
     const contentPath = record === null ? `/ipfs/${start}` : `/ipns/${id}`;
     const prefix = hasOwnOrigin ? '' : contentPath;
-    const mount: Mount = { contentPath, prefix, isLenient: false, ...mountOf(record) };
+    const mount: Mount = { contentPath, prefix, ...mountOf(record) };
     return serve({ request, reply, query, start, names: namesOf(decodedPath(path)), mount });
   }
 

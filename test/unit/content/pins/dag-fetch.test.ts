@@ -9,7 +9,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { blockKey, dagPbCode, rawCode } from '../../../../src/content/formats/cid-text.ts';
 import { fetchDag } from '../../../../src/content/pins/dag-fetch.ts';
 import { traceDag } from '../../../../src/content/pins/dag-trace.ts';
-import { listDag } from '../../../../src/content/pins/legacy/list-dag.ts';
+import { listDag } from '../../../../src/content/pins/list-dag.ts';
 import { createVerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';

@@ -9,7 +9,7 @@ import { plural } from '../../base/words.ts';
 import { type Client, ClientError, type FilePage, type NameHistory } from '../../client/index.ts';
 import type { BlockLoader } from '../../content/formats/car-file.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
-import { type MendedDag, mendedDagOf } from '../../content/formats/legacy/mended-dag.ts';
+import { type MendedDag, mendedDagOf } from '../../content/formats/malformed/mended-dag.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Finding } from '../doctor/machine.ts';

@@ -1,14 +1,14 @@
 /**
  * Finds what earlier releases have left to do: pins that they indexed or whose results are in the
- * log for their sake, and rows of the kinds `textless` and `partial`, which they do not delete with
+ * log, and rows of the kinds `textless` and `partial`, which they do not delete with
  * a pin. It walks each once, a page in each round.
  */
 
 import type { CidText } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import type { RowReader } from '../jobs/row-reader.ts';
 import { allDerived, type DerivedRows } from '../packs/pack-reader.ts';
 import { cidIn, indexerVersion, numbersIn, putRow, type Row, removeRow } from '../plan/rows.ts';
+import type { RowReader } from './row-reader.ts';
 
 export interface OutdatedPins {
   isDone(): boolean;
@@ -25,13 +25,12 @@ const limit = 400;
 /** Few pins are queued at a time, so that new content does not wait behind them. */
 export const queuedMax = 20;
 
-/** `packs`: results are stored in packs by now. */
-export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedPins {
+export function createOutdatedPins(reader: RowReader): OutdatedPins {
   async function requests(after: string | null): Promise<Page> {
     const page = await reader.list('pin', { after, limit });
     const outdated = page.entries
       .filter(({ value }) => value.hasText && value.kept === undefined)
-      .filter(({ value }) => value.indexer < indexerVersion || (packs && !value.isPacked))
+      .filter(({ value }) => value.indexer < indexerVersion || !value.isPacked)
       .slice(0, queuedMax);
     const cids = outdated.map(({ key }) => cidIn(key));
     const queued = await reader.rows('queue', cids);

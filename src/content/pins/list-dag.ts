@@ -1,13 +1,13 @@
 /**
- * Lists the blocks of a DAG as releases up to 0.3.0 do. The order depends only on the root, so an
- * index means the same block on every node. Raw leaves are not read; they are known from their
- * links.
+ * Lists the blocks of a DAG for the challenges that a leader of release 0.7 sends while versions
+ * differ. The order depends only on the root, so an index means the same block on every node. Raw
+ * leaves are not read; they are known from their links.
  */
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../../../base/error.ts';
-import { type BlockKey, blockKey, cidText, rawCode } from '../../formats/cid-text.ts';
-import { linksOf } from '../../formats/dag.ts';
-import { createDagWalk, type DagLink } from '../../formats/dag-walk.ts';
+import { AgentError } from '../../base/error.ts';
+import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.ts';
+import { linksOf } from '../formats/dag.ts';
+import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 
 export interface ListDeps {
   readonly store: { bytesOf(key: BlockKey): number | null; isLeaf?(key: BlockKey): boolean };
@@ -15,21 +15,12 @@ export interface ListDeps {
   readonly verifiedBlocks: { read(key: BlockKey): Promise<Uint8Array | null> };
 }
 
-export interface ListOptions {
-  readonly signal?: AbortSignal;
-}
-
 /**
  * The DAG's blocks, depth first, each once. Throws `not-found` when one is missing or corrupt here.
  *
- * What lies below the second codec of a block comes last. Releases up to 0.2.0 omit it, and in this
- * order their indexes still name the same blocks.
+ * What lies below the second codec of a block comes last.
  */
-export async function listDag(
-  root: CID,
-  { store, verifiedBlocks }: ListDeps,
-  { signal }: ListOptions = {},
-): Promise<BlockKey[]> {
+export async function listDag(root: CID, { store, verifiedBlocks }: ListDeps): Promise<BlockKey[]> {
   const keys = new Set<BlockKey>();
   const walk = createDagWalk(root);
   const postponed: DagLink[] = [];
@@ -43,7 +34,7 @@ export async function listDag(
   }
 
   for (;;) {
-    for await (const link of walk.steps(signal)) {
+    for await (const link of walk.steps()) {
       const key = blockKey(link.cid);
       const isRaw = link.cid.code === rawCode;
       if (keys.has(key)) {

@@ -7,7 +7,7 @@ import { errorText } from '../../base/error.ts';
 import type { Client, NameHistory, Pin } from '../../client/index.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
-import type { MendedDag } from '../../content/formats/legacy/mended-dag.ts';
+import type { MendedDag } from '../../content/formats/malformed/mended-dag.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { cidOrName } from '../../content/formats/name-reference.ts';
 import { keepMax } from '../../names/rules.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { createOutdatedPins } from '../../../../src/search/jobs/outdated-pins.ts';
 import type { RowReader } from '../../../../src/search/jobs/row-reader.ts';
-import { createOutdatedPins } from '../../../../src/search/legacy/outdated-pins.ts';
 import { indexerVersion } from '../../../../src/search/plan/rows.ts';
 
 test('pins of an earlier release are queued, and the rows that it left behind are removed', async () => {

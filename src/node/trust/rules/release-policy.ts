@@ -1,0 +1,16 @@
+/** Refuses a peer whose release is older than the last one before this. */
+import { AgentError } from '../../../base/error.ts';
+import type { Refusal } from '../../../wire/certificate.ts';
+import { isTooOld, oldestRelease, upgradeAdvice } from '../../../wire/features.ts';
+
+/** The peer shows the detail too. Every release gives up a join on this code. */
+export function refusalOfRelease(name: string, version: string | null): Refusal | null {
+  if (!isTooOld(version)) return null;
+  const cause = `${name} runs release ${version}, and its peer needs ${oldestRelease} or later`;
+  return { code: 'cluster-mismatch', detail: `${cause}; ${upgradeAdvice}` };
+}
+
+export function checkRelease(name: string, version: string): void {
+  const refusal = refusalOfRelease(name, version);
+  if (refusal !== null) throw new AgentError(refusal.code, refusal.detail);
+}
