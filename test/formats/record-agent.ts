@@ -1,14 +1,5 @@
-/**
- * Records what a running agent stores: its data folder, a backup file, a backup target, and its
- * answers about them. The agent uses search, API tokens, settings, history, pinning requests, names
- * with their IPNS keys, rules, public pins, edits, shares, buckets, a lock and a join token. With
- * the engine `ipfs-cluster`, it also shares its pins with a service.
- */
-import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { daemonsFolder } from '../daemons/binaries.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { until } from '../e2e/cluster.ts';
@@ -25,6 +16,7 @@ import {
   type Recording,
   send,
 } from './recorded-agent.ts';
+import { pack, packData } from './recorded-data.ts';
 
 type Fields = Record<string, unknown>;
 
@@ -187,30 +179,6 @@ async function lastingKuboPins(cluster: DaemonCluster, engine: Engine): Promise<
   return engine === 'ipfs-cluster' ? pins.filter((pin) => !pin.includes('bellwether:')) : pins;
 }
 
-/** An archive keeps the empty folders and the modes, which git does not. */
-function pack(folder: string, archive: string): void {
-  execFileSync('tar', ['-C', folder, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
-}
-
-function packData(cluster: DaemonCluster, archive: string): void {
-  const { data } = cluster.node(name);
-  for (const note of globSync(['daemons/*/process.json', 'update/settings.json'], { cwd: data })) {
-    const text = readFileSync(join(data, note), 'utf8')
-      .replaceAll(daemonsFolder(), '/usr/local/bin')
-      .replaceAll(cluster.dir, '/srv');
-    writeFileSync(join(data, note), text);
-  }
-  for (const entry of readdirSync(data, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name);
-    if (
-      entry.isFile() &&
-      [cluster.dir, `${homedir()}/`, process.cwd()].some((own) => readFileSync(path).includes(own))
-    )
-      throw new Error(`${path} names a path of this machine`);
-  }
-  pack(data, archive);
-}
-
 async function recordTarget(
   cluster: DaemonCluster,
   run: (...args: string[]) => Promise<string>,
@@ -254,7 +222,7 @@ export async function recordAgent(dir: string, engine: Engine, program?: string)
     const target = await recordTarget(cluster, run, join(dir, 'target.tar.gz'));
     exchanges.push(await exchangeOfLastBackup(cluster));
     await cluster.signal(name, 'SIGTERM');
-    packData(cluster, join(dir, 'data.tar.gz'));
+    packData(cluster, name, join(dir, 'data.tar.gz'));
     const recording: Recording = {
       engine,
       endedAtMs: Date.now(),
