@@ -150,7 +150,11 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['agents-waiting', (file) => waitingAgents.includes(file), leanAgents],
-  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, env: cached, maxWorkers: cores }],
+  [
+    'upgrade',
+    /^test\/(upgrade\/|formats\/(agent|stopped-cluster|early-nodes)\.)/,
+    { ...agents, env: cached, maxWorkers: cores },
+  ],
   ['daemons', /^test\/daemons\//, leanAgents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, leanAgents],

@@ -162,7 +162,7 @@ const bans: readonly (readonly [RegExp, string])[] = [
 /** Packages that only some folders may import. */
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer', 'content/ipns']],
-  [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
+  [/^(ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
   [/^fastify/, ['http', 's3/http']],
   [/^commander/, ['cli']],
 ];

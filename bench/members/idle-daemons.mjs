@@ -1,5 +1,5 @@
 // The CPU time and memory of resting masters with a private kubo and ipfs-cluster-service each,
-// beside those of release 0.6.0. Both run at the same time, and so meet the same noise. Each has
+// beside those of release 0.7.0. Both run at the same time, and so meet the same noise. Each has
 // two masters, or one if there are pins. The measurement spans a whole pause between two listings.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ import { row } from '../harness/figures.mjs';
 import { blocksOf, seedCatalogs, seedPinTable } from '../pins/pins-seed.mjs';
 
 const types = ['ipfs', 'ipfs_cluster_service'];
-const peerRelease = '0.6.0';
+const peerRelease = '0.7.0';
 
 const create = (program, names, programNow) =>
   createDaemonCluster({

@@ -1,5 +1,5 @@
 // How a cluster grows. BENCH_SCALE=5,25 picks the sizes, and --only one of the two parts:
-// - join: up to 25 agents start together, first ours and then those of release 0.4.0 (join-cost.mjs).
+// - join: up to 25 agents start together, first ours and then those of release 0.7.0 (join-cost.mjs).
 // - sizes: 5, 25 and 100 agents. Each voter and the first leecher has a process, and the rest share
 //   three. It measures the join, the cost of resting, and after kill -9 of the leader how long it
 //   takes until all follow the same new one and call the killed one failed. --rounds gives the kills.
@@ -30,7 +30,7 @@ const sharedProcesses = 3;
 const votersAlone = Number(process.env.SCALE_VOTERS_ALONE ?? 7);
 /** A process for each of more agents would need too much memory. */
 const ownProcessesMax = 25;
-const peerRelease = '0.4.0';
+const peerRelease = '0.7.0';
 const settleMs = Number(process.env.SCALE_SETTLE_MS ?? 45_000);
 const startMsMax = 600_000;
 const agreeMsMax = 120_000;

@@ -11,7 +11,6 @@ import { create as createDigest } from 'multiformats/hashes/digest';
 import { openCatalog } from '../../src/catalog/catalog.ts';
 import { createTables } from '../../src/catalog/tables.ts';
 import { blockKey, cidText, rawCode } from '../../src/content/formats/cid-text.ts';
-import { endLists, hasNoLists } from '../../src/content/stores/legacy/list-import.ts';
 import { linkedMark } from '../../src/content/stores/stored-states.ts';
 
 export const blockBytes = 16;
@@ -85,7 +84,7 @@ export function seedPinTable(file, blocks) {
   }
   db.exec(`INSERT INTO nodes SELECT id * 4, 0, 1, 1 FROM pins;
     INSERT INTO links SELECT -id, 0, id * 4 FROM pins;
-    ${db.prepare(hasNoLists).get() ? '' : endLists} COMMIT`);
+    COMMIT`);
   db.close();
 }
 

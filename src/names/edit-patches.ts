@@ -64,8 +64,8 @@ export function createPatchSender(): (
     const short = patched(request, sent.get(stream) ?? []);
     sent.delete(stream);
     let answer = await send(short);
-    if (short.patches && !answer.takesPatches) answer = await send(request);
-    if (answer.takesPatches) sent.set(stream, foldersOf(request.blocks));
+    if (short.patches && answer.copy === null) answer = await send(request);
+    sent.set(stream, foldersOf(request.blocks));
     if (answer.copy !== null) return answer.copy;
     throw new AgentError('unavailable', 'a holder has answered without its copy');
   };

@@ -103,7 +103,8 @@ export function createSafety(deps: SafetyDeps): Safety {
   ): SafetyAnswer['reasons'][number] | null {
     if (reservation === null) return null;
     if (reservation.peer === peer) return null;
-    const detail = `${directory.nameOf(reservation.peer)} holds the stop reservation and is not back yet`;
+    const holder = directory.nameOf(reservation.peer);
+    const detail = `${holder} holds the stop reservation and is not back yet`;
     return { code: 'reserved', detail };
   }
 

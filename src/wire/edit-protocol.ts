@@ -74,6 +74,7 @@ export type Patched = z.infer<typeof patchedSchema>;
 export const preparedSchema = z.looseObject({
   /** null: the base of a patch is unknown, and nothing was stored. */
   copy: pinStatusSchema.nullable(),
+  /** Without it, an editor of release 0.7 would send every request twice or whole. */
   takesPatches: z.boolean().optional(),
 });
 export type Prepared = z.infer<typeof preparedSchema>;

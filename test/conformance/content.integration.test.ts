@@ -4,10 +4,9 @@ import { join } from 'node:path';
 import { createEmbeddedEngine } from '../../src/content/thread/embedded-engine.ts';
 import { type ContentCluster, contentConformance } from './content.ts';
 
-/** `writesRows` has an entry for each engine. */
-async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentCluster> {
+async function openEmbedded(): Promise<ContentCluster> {
   const base = await mkdtemp(join(tmpdir(), 'bellwether-content-'));
-  const engines = ['a', 'b', 'c'].map((name, i) =>
+  const engines = ['a', 'b', 'c'].map((name) =>
     createEmbeddedEngine(
       {
         report: (event) => {
@@ -19,7 +18,6 @@ async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentClus
         listen: ['/ip4/127.0.0.1/tcp/0'],
         networkKey: '0123456789abcdef'.repeat(4),
         backoffMsMax: 1000,
-        format: writesRows[i] ? 4 : 2,
       },
     ),
   );
@@ -33,5 +31,4 @@ async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentClus
   };
 }
 
-contentConformance('embedded', () => openEmbedded([true, true, true]));
-contentConformance('embedded, during an upgrade', () => openEmbedded([true, false, false]));
+contentConformance('embedded', openEmbedded);

@@ -1,8 +1,8 @@
 /**
  * Four machines on one switch, set up as docs/deploy.md says, so each API listens on its own
- * 127.0.0.1:9099. This process and the browser are on m1. w1 manages a kubo, and `old` runs release
- * 0.2.0. Must run in a network and process namespace of its own, with which all of it ends.
- * Takes a folder, and the paths of kubo, the older program and Chromium.
+ * 127.0.0.1:9099. This process and the browser are on m1. w1 manages a kubo. Must run in a
+ * network and process namespace of its own, with which all of it ends. Takes a folder, and the
+ * paths of kubo and Chromium.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -16,12 +16,10 @@ import { line } from '../chaos/shell.ts';
 import { getJson, until } from '../e2e/ask.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';
 
-const [dir = '', kubo = '', olderProgram = '', executablePath = ''] = process.argv.slice(2);
+const [dir = '', kubo = '', executablePath = ''] = process.argv.slice(2);
 const program = programIn(dir);
 const url = 'http://127.0.0.1:9099';
-const others = ['w1', 'w2', 'old'];
-/** m1 starts on the older release, because a new cluster would refuse the machine `old`. */
-const onOlder = new Set(['m1', 'old']);
+const others = ['w1', 'w2', 'w3'];
 /** The words that run a command on each machine. */
 const entrances = new Map([['m1', ['env']]]);
 
@@ -50,8 +48,7 @@ function launch(machine: string, words: string, output: 'pipe' | number): ChildP
   const home = join(dir, machine);
   mkdirSync(home, { recursive: true });
   const [file = '', ...args] = entrances.get(machine) ?? [];
-  const entry = onOlder.has(machine) ? olderProgram : program;
-  return spawn(file, [...args, nodeBinary(), entry, ...words.split(' ')], {
+  return spawn(file, [...args, nodeBinary(), program, ...words.split(' ')], {
     env: { ...process.env, HOME: home },
     stdio: ['ignore', output, output],
   });
@@ -100,15 +97,7 @@ async function joinAs(name: string): Promise<void> {
   const { token } = JSON.parse(await run('m1', `token create --role worker --name ${name} --json`));
   agents.set(name, startAgent(name, `join ${token}${name === 'w1' ? ` --config ${config}` : ''}`));
 }
-await joinAs('old');
-await statusWhere('old has joined', (page) => page.members.length === 2);
-const founder = agents.get('m1');
-assert(founder?.kill('SIGTERM'));
-await once(founder as ChildProcess, 'exit');
-onOlder.delete('m1');
-agents.set('m1', startAgent('m1', 'agent'));
-await statusWhere('m1 leads again', ({ election }) => election.acting);
-for (const name of ['w1', 'w2']) await joinAs(name);
+for (const name of others) await joinAs(name);
 const { members } = await statusWhere(
   'all have joined, and kubo runs',
   (page) =>
@@ -143,7 +132,6 @@ const stop = 'daemon stop kubo --node w1';
 assert.match(await run('w2', `${stop} --token ${admin}`, 6), /only a master .* w2 is a worker/);
 assert.match(await run('m1', `${stop} --token ${writer}`, 6), /this needs admin/);
 assert.match(await run('w1', 'daemon ls'), /ipfs +managed +running/);
-assert.match(await run('m1', 'daemon ls --node old', 10), /old runs a release before 0\.3/);
 assert.match(await run('m1', 'daemon ls --node w9', 3), /no member is called w9/);
 
 assert.match(await run('m1', `${stop} --token ${admin}`), /state +stopped/);
@@ -166,8 +154,6 @@ await until(
     (await page.getByLabel('Log of').inputValue()).includes('Daemon is ready') ? true : null,
   { deadlineMs: 30_000 },
 );
-await page.getByLabel('Machine').selectOption('old');
-await page.getByText('old runs a release before 0.3').waitFor();
 await page.goto(`${url}/#/nodes`);
 await row.getByText(/\d [MGT]B/).waitFor();
 

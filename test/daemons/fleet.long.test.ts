@@ -6,18 +6,13 @@ import { test } from 'vitest';
 import { sh } from '../chaos/shell.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import { needs, withNetwork } from '../machine.ts';
-import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 import { daemonBinary } from './binaries.ts';
 import { chromiumPath } from './browser.ts';
 
 test('four machines with the defaults of deploy.md: usage, daemons, audit and dashboard', async (context) => {
   needs('a network of its own for a process (unshare --net, ip)', context);
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-fleet-'));
-  const programs = [
-    daemonBinary('ipfs'),
-    programOfCommit(releasedCommits['0.2.0']),
-    chromiumPath(),
-  ];
+  const programs = [daemonBinary('ipfs'), chromiumPath()];
   const script = join(import.meta.dirname, 'fleet-machines.ts');
   const [file = '', ...args] = withNetwork;
   try {

@@ -59,7 +59,6 @@ interface Asked {
   readonly target: string;
   readonly headers: Headers;
   readonly method: string;
-  readonly isLenient: boolean;
 }
 
 /** kubo gives a path beyond ASCII only as `Ipfs-Uri`. */
@@ -68,7 +67,7 @@ const pathOfKubo = ({ headers }: IncomingMessage) =>
   decodeURIComponent(String(headers['ipfs-uri'])).replace('ipfs://', '/ipfs/');
 
 /** What must be equal in an answer. */
-async function answerOf(port: number, { target, headers, method, isLenient }: Asked) {
+async function answerOf(port: number, { target, headers, method }: Asked) {
   const at = target.indexOf('/');
   const host = target.slice(0, at) || '127.0.0.1';
   const how = { host: '127.0.0.1', port, path: target.slice(at), method };
@@ -87,9 +86,6 @@ async function answerOf(port: number, { target, headers, method, isLenient }: As
   // The tag of a CAR is opaque, and kubo gives short streams a length.
   if (/car|tar/.test(type)) kept['content-length'] = undefined;
   if (type.includes('.car')) kept.etag = got.etag?.slice(0, 2);
-  // The HTTP port names a CAR after its root, and kubo after its path.
-  const isOwnName = type.includes('.car') && !target.includes('filename=') && isLenient;
-  if (isOwnName) kept['content-disposition'] = got['content-disposition']?.replace(/".*/, '');
   const isArchive = type.includes('x-tar') && method === 'GET';
   return { status, ...kept, body: isArchive ? await entriesOf(body) : body.toString('base64') };
 }
@@ -170,15 +166,10 @@ const paths: (string | [path: string, headers: Headers])[] = [
 ];
 
 async function compare(port: number, target: string, headers: Headers = {}, method = 'GET') {
-  const asked = { target, headers, method, isLenient: port !== publicPort };
-  let wanted = await answerOf(kuboPort, asked);
-  // Where `Accept` makes kubo refuse or show a page, the HTTP port answers as if it named no more.
-  if (asked.isLenient && headers.accept !== undefined && !('body' in wanted)) {
-    const plain = headers.accept.includes('.car') ? accept('vnd.ipld.car') : {};
-    wanted = await answerOf(kuboPort, { ...asked, headers: plain });
-  }
+  const asked = { target, headers, method };
+  const wanted = await answerOf(kuboPort, asked);
   const what = `${method} ${target} ${JSON.stringify(headers)}`;
-  const token = asked.isLenient && { authorization: `Bearer ${cluster.token('master-1')}` };
+  const token = port !== publicPort && { authorization: `Bearer ${cluster.token('master-1')}` };
   expect
     .soft(await answerOf(port, { ...asked, headers: { ...headers, ...token } }), what)
     .toEqual(wanted);

@@ -1,17 +1,16 @@
 /**
  * Agents whose connections lose every packet, as behind a NAT that has forgotten them, or are very
  * slow. Ends with 0 if they cope. It changes the packet filter and the loopback card, so it must
- * run in a network of its own (run-bad-links.ts). Takes a scenario, and a program for one agent.
+ * run in a network of its own (run-bad-links.ts). Takes a scenario.
  */
 import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { line } from '../chaos/shell.ts';
-import { type Cluster, getJson, type Page, until } from './cluster.ts';
-import { createMixedCluster } from './mixed-cluster.ts';
+import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
 import { fetchAsOwner } from './owner.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';
 
-const [scenario = '', olderProgram] = process.argv.slice(2);
+const [scenario = ''] = process.argv.slice(2);
 const contentPorts = new Map([
   ['master-1', 4201],
   ['worker-1', 4202],
@@ -21,13 +20,12 @@ const contentPorts = new Map([
 const replacedWithinMs = 30_000;
 const patience = { deadlineMs: 120_000, everyMs: 250 };
 
-async function start(names: readonly string[], older: string): Promise<Cluster> {
-  const cluster = await createMixedCluster(
-    { names, configOf: (name) => ({ content: { port: contentPorts.get(name) } }) },
-    new Map(olderProgram === undefined ? [] : [[older, olderProgram]]),
-  );
+async function start(names: readonly string[]): Promise<Cluster> {
+  const configOf = (name: string) => ({ content: { port: contentPorts.get(name) } });
+  const cluster = await createCluster({ names, configOf });
   started.push(cluster);
-  await cluster.startMixed();
+  cluster.startAll();
+  await cluster.leader();
   return cluster;
 }
 
@@ -90,7 +88,7 @@ async function reads(cluster: Cluster, name: string, cid: string): Promise<true 
 /** A leecher keeps nothing, so each of its reads needs the connection to the master. */
 async function forgottenContentConnection(): Promise<void> {
   const pair = ['master-1', 'leecher-1'] as const;
-  const cluster = await start(pair, 'master-1');
+  const cluster = await start(pair);
   const first = await addFile(cluster, 'master-1', 1, 1);
   const second = await addFile(cluster, 'master-1', 1, 1);
   await until('the first read', () => reads(cluster, 'leecher-1', first), patience);
@@ -110,7 +108,7 @@ async function forgottenContentConnection(): Promise<void> {
 
 /** The third agent still reaches both, so neither counts as down. */
 async function forgottenMeshConnection(): Promise<void> {
-  const cluster = await start(['master-1', 'worker-1', 'worker-2'], 'worker-2');
+  const cluster = await start(['master-1', 'worker-1', 'worker-2']);
   await cluster.voters(3);
   const pair = ['worker-1', 'worker-2'] as const;
   const headers = { authorization: `Bearer ${cluster.token('worker-1')}` };
@@ -133,7 +131,7 @@ async function forgottenMeshConnection(): Promise<void> {
 
 /** The leader reaches both followers, so nothing is wrong until it stops. */
 async function cutBetweenFollowers(): Promise<void> {
-  const cluster = await start(['master-1', 'worker-1', 'worker-2'], 'worker-2');
+  const cluster = await start(['master-1', 'worker-1', 'worker-2']);
   await cluster.voters(3);
   await cluster.leads('master-1');
   const pair = ['worker-1', 'worker-2'] as const;
@@ -179,9 +177,9 @@ async function cutBetweenFollowers(): Promise<void> {
 }
 
 /** One block takes twice as long as a connection may be silent. */
-async function slowContentConnection(older: string): Promise<void> {
+async function slowContentConnection(): Promise<void> {
   const pair = ['master-1', 'worker-1'] as const;
-  const cluster = await start(pair, older);
+  const cluster = await start(pair);
   const isCopied = async (cid: string): Promise<true | null> =>
     copiesOn(await pinOf(cluster, 'master-1', cid)).length === 2 ? true : null;
   const small = await addFile(cluster, 'master-1', 1, 2);
@@ -214,8 +212,7 @@ const scenarios = {
   content: forgottenContentConnection,
   mesh: forgottenMeshConnection,
   cut: cutBetweenFollowers,
-  'slow-to': () => slowContentConnection('worker-1'),
-  'slow-from': () => slowContentConnection('master-1'),
+  slow: slowContentConnection,
 };
 export type Scenario = keyof typeof scenarios;
 const started: Cluster[] = [];

@@ -16,15 +16,11 @@ export const workers = ['worker-1', 'worker-2', 'worker-3'];
 export const newcomer = 'worker-4';
 const founders = [master, 'witness-1', ...workers];
 
-export async function useBucketCluster(
-  zoneOf = (_node: string) => 'default',
-  programOf = (_node: string): string | undefined => undefined,
-) {
+export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
   const [s3Port] = await freePorts(1);
   const cluster = await createCluster({
     names: [...founders, newcomer],
     zoneOf,
-    programOf,
     logLevel: 'info',
     configOf: (node) => ({
       index: { enabled: false },
@@ -78,9 +74,7 @@ export async function useBucketCluster(
   async function makeBucket(bucket: string, min: number, max: number, on = workers) {
     await put(bucket, '');
     const rule = on.flatMap((node) => ['--on', node]);
-    // The master may run a release without these options.
-    const through = programOf(master) === undefined ? master : present(workers[0], 'a worker');
-    await must(through, 'name', 'set', bucket, '--min', `${min}`, '--max', `${max}`, ...rule);
+    await must(master, 'name', 'set', bucket, '--min', `${min}`, '--max', `${max}`, ...rule);
     let holders: string[] = [];
     await eventually(`${bucket} has ${max} holders`, async () => {
       await put(`${bucket}/${randomBytes(8).toString('hex')}`, randomBytes(100));

@@ -1,7 +1,6 @@
 /** Agents in the lab of distant sites. */
 import { test } from 'vitest';
 import { runInLab } from '../lab/run.ts';
-import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 
 test('a large write at 150 ms and 2 Mbit/s is acknowledged, and costs no election', (context) =>
   runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 2000 }));
@@ -14,11 +13,6 @@ test('a large write with 1% loss costs no election', (context) =>
 
 test('a large write at 10 Mbit/s costs no election with the preset lan', (context) =>
   runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 10_000, preset: 'lan' }));
-
-test('a large write to followers of release 0.4.0 costs no election', (context) => {
-  const olderProgram = programOfCommit(releasedCommits['0.4.0']);
-  return runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 2000, olderProgram });
-});
 
 test('100 adds behind NAT get their two copies', (context) =>
   runInLab(context, 'behindNat', { adds: 100 }));

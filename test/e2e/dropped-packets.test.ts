@@ -1,4 +1,4 @@
-/** Connections that lose every packet. bad-links.long.test.ts has slow ones, and older releases. */
+/** Connections that lose every packet. bad-links.long.test.ts has slow ones. */
 import { test } from 'vitest';
 import { runBadLinks } from './run-bad-links.ts';
 

@@ -6,14 +6,10 @@ import { needs, withNetwork } from '../machine.ts';
 import type { Scenario } from './bad-links.ts';
 import { nodeBinary } from './program.ts';
 
-/** Rejects with what was not so. One agent runs `olderProgram`, if that is given. */
-export async function runBadLinks(
-  context: TestContext,
-  scenario: Scenario,
-  ...olderProgram: string[]
-): Promise<void> {
+/** Rejects with what was not so. */
+export async function runBadLinks(context: TestContext, scenario: Scenario): Promise<void> {
   needs('a packet filter in a network of its own (unshare --net, iptables)', context);
   const [file = '', ...args] = withNetwork;
   const script = join(import.meta.dirname, 'bad-links.ts');
-  await sh(file, ...args, nodeBinary(), script, scenario, ...olderProgram);
+  await sh(file, ...args, nodeBinary(), script, scenario);
 }

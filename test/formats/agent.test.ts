@@ -1,17 +1,12 @@
-/**
- * The agent starts on the data folder that a released agent left, and on restores of its backups,
- * and gives the answers that the release gave.
- */
-import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { CID } from 'multiformats/cid';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { isOlder } from '../../src/base/version-order.ts';
 import { isHold } from '../../src/daemons/kubo/agent-pins.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
-import { supports } from '../../src/wire/features.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
@@ -30,6 +25,7 @@ import {
   send,
 } from './recorded-agent.ts';
 import { createBucketClient, type RecordedBuckets, type S3Read } from './recorded-buckets.ts';
+import { clockAt, unpack } from './recorded-data.ts';
 import { catalogCid } from './recorded-federation.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
@@ -46,21 +42,6 @@ const foldersOfTurn = (turn: number): string[] =>
 const restoredFiles = foldersOfTurn(0);
 const restoredTargets = foldersOfTurn(1);
 const openedFolders = [...foldersOfTurn(2), ...(releases.at(-1) ?? [])];
-
-/** Certificates, silences, uploads and history expire, so the clock continues from the recording. */
-function clockAt(wallMs: number): { offsetMs: number; env: Record<string, string> } {
-  const [library = ''] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
-  if (!existsSync(library)) throw new Error('install the Debian package libfaketime');
-  const seconds = Math.ceil((wallMs - Date.now()) / 1000);
-  const offset = seconds < 0 ? `${seconds}` : `+${seconds}`;
-  const env = { LD_PRELOAD: library, FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
-  return { offsetMs: seconds * 1000, env };
-}
-
-function unpack(archive: string, folder: string): void {
-  mkdirSync(folder, { mode: 0o700 });
-  execFileSync('tar', ['-C', folder, '--no-same-owner', '-xzf', archive]);
-}
 
 /** Returns a copy of the recorded data folder, which lasts until the test ends. */
 function unpackData(folder: string): string {
@@ -294,7 +275,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       expect(leased.map((row) => row.name)).toEqual(expect.arrayContaining(['barn', 'herd']));
     });
 
-    if (supports(release, 'name-allocations')) {
+    if (!isOlder(release, '0.6')) {
       test("its catalog has the holders' positions of the buckets", async () => {
         const { peerId, stores } = await openRecordedStores(unpackData(folder));
         onTestFinished(() => stores.close());

@@ -34,7 +34,8 @@ describe.each(recordings)('%s', (name) => {
       for (const path of globSync(join(dir, 'content.sqlite*'))) rmSync(path);
     const { engine, damage } = await place.openHere('content');
     for (const { cid, sha256 } of files) {
-      if (table === 'without') await pinHere(engine, cid);
+      // A table with block lists has its pins queued again.
+      await pinHere(engine, cid);
       await engine.verify(cid);
       expect(hash('sha256', await readAll(engine.cat(cid, '', { timeoutMs: 10_000 })))).toBe(
         sha256,

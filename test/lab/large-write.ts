@@ -8,8 +8,6 @@ export interface Link {
   readonly kilobits?: number;
   readonly loss?: number;
   readonly preset?: 'lan' | 'wan';
-  /** The program of the two followers. */
-  readonly olderProgram?: string;
 }
 
 const names = ['master-1', 'worker-1', 'worker-2'];
@@ -47,20 +45,11 @@ async function actingShare({ ask }: Sites, work: Promise<unknown>): Promise<numb
 }
 
 export function largeWrite(link: Link): Promise<void> {
-  // A cluster that this release has begun admits no older one.
-  const upgraded = new Set<string>();
-  const programOf = (name: string) => (upgraded.has(name) ? undefined : link.olderProgram);
-  return withSites({ names, preset: link.preset, programOf }, async (sites) => {
+  return withSites({ names, preset: link.preset }, async (sites) => {
     const { cluster, wire } = sites;
     // The agents remember a link's shortest round trip, so it must be long from the start.
     wire.distance(link.roundTripMs);
     cluster.startAll();
-    if (link.olderProgram !== undefined) {
-      await cluster.voters(3);
-      await cluster.signal(leader, 'SIGKILL');
-      upgraded.add(leader);
-      cluster.start(leader);
-    }
     await cluster.leads(leader, 90_000);
     await cluster.voters(3);
     const terms = () =>
@@ -68,8 +57,7 @@ export function largeWrite(link: Link): Promise<void> {
     const before = await terms();
     wire.distance(link.roundTripMs, link.loss);
     for (const node of names.keys()) wire.uplink(node, link.kilobits ?? 0);
-    // An older release sends its proposals ahead of its answers to heartbeats.
-    for (const name of link.olderProgram === undefined ? ['worker-1', leader] : [leader]) {
+    for (const name of ['worker-1', leader]) {
       const share = await actingShare(sites, writeBatch(sites, name));
       console.log(`the leader acted for ${Math.round(share * 100)}% of it`);
       ok(share >= 0.95, `the leader acted for only ${share} of the write at ${name}`);

@@ -9,16 +9,14 @@ import { patience, read, upload } from './users.ts';
 
 /**
  * Nobody can dial the worker or leecher-2, so these two need a circuit through the master.
- * leecher-1 can dial no content port at all, so the holders must dial it. The holders run
- * `olderProgram` if it is given. That makes no circuits, so leecher-2 is left out then.
+ * leecher-1 can dial no content port at all, so the holders must dial it.
  */
-export function leecherReads({ olderProgram }: { olderProgram?: string }): Promise<void> {
+export function leecherReads(): Promise<void> {
   const holders = ['master-1', 'worker-1'];
-  const leechers = olderProgram === undefined ? ['leecher-1', 'leecher-2'] : ['leecher-1'];
+  const leechers = ['leecher-1', 'leecher-2'];
   const names = [...holders, ...leechers];
   const configOf = () => ({ content: { port: contentPort }, index: { enabled: false } });
-  const programOf = (name: string) => (holders.includes(name) ? olderProgram : undefined);
-  return withSites({ names, configOf, programOf }, async (sites) => {
+  return withSites({ names, configOf }, async (sites) => {
     const { cluster, network, numberOf } = sites;
     for (const name of ['worker-1', ...leechers.slice(1)]) await network.hide(numberOf(name));
     const dials = `-s ${network.address(numberOf('leecher-1'))} -p tcp --syn --dport ${contentPort}`;

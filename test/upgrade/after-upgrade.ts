@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { createClient } from '../../src/client/index.ts';
-import { programOfCommit, type Released, releasedCommits } from './releases.ts';
+import { programOfCommit, releasedCommits } from './releases.ts';
 import { newcomer, type Upgraded } from './rolling-upgrade.ts';
 
 const patience = { timeout: 60_000, interval: 250 };
@@ -26,12 +26,9 @@ export async function expectFeaturesAfterPowerCut({ cluster }: Upgraded): Promis
   await client.close();
 }
 
-/** `release` is older than the one that the log records. worker-2 must be down. */
-export async function expectTurnedAway(
-  { cluster, programs, enrol }: Upgraded,
-  release: Released,
-): Promise<void> {
-  const program = programOfCommit(releasedCommits[release]);
+/** The log records a later release than the last one. worker-2 must be down. */
+export async function expectTurnedAway({ cluster, programs, enrol }: Upgraded): Promise<void> {
+  const program = programOfCommit(releasedCommits['0.7.0']);
   programs.set(newcomer, program);
   await enrol(newcomer);
   cluster.start(newcomer);

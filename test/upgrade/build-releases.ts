@@ -1,9 +1,4 @@
-/**
- * Builds each released commit that is not cached yet. With `--gate`, only the last: the gate
- * upgrades from it, and checks that the cluster then turns it away.
- */
+/** Builds the last release unless it is cached. */
 import { programOfCommit, releasedCommits } from './releases.ts';
 
-const commits = Object.values(releasedCommits);
-for (const commit of process.argv.includes('--gate') ? commits.slice(-1) : commits)
-  console.log(programOfCommit(commit));
+for (const commit of Object.values(releasedCommits)) console.log(programOfCommit(commit));

@@ -1,5 +1,5 @@
 /**
- * Release 0.6 creates a fleet on the engine ipfs-cluster. The current build then replaces it
+ * Release 0.7 creates a fleet on the engine ipfs-cluster. The current build then replaces it
  * machine by machine under constant adds. Every kubo must have every acknowledged file afterwards.
  */
 import { setTimeout as wait } from 'node:timers/promises';
@@ -92,8 +92,8 @@ async function lackedBy(cluster: DaemonCluster, name: string, files: ReadonlyMap
   return lacked;
 }
 
-test('a rolling upgrade from 0.6 on the engine ipfs-cluster loses no file', async () => {
-  const released = programOfCommit(releasedCommits['0.6.0']);
+test('a rolling upgrade from 0.7 on the engine ipfs-cluster loses no file', async () => {
+  const released = programOfCommit(releasedCommits['0.7.0']);
   const programs = new Map(names.map((name) => [name, released]));
   const cluster = await createDaemonCluster({
     names,
@@ -110,9 +110,7 @@ test('a rolling upgrade from 0.6 on the engine ipfs-cluster loses no file', asyn
   await adds.more();
   await poll(() => lackedBy(cluster, follower, new Map([...adds.files].slice(0, 1)))).toEqual([]);
 
-  // The leader goes last, because a new leader of 0.6 deletes the pins that its service lacks.
-  const leader = await cluster.leader();
-  for (const name of [...names.filter((other) => other !== leader), leader]) {
+  for (const name of names) {
     await poll(() => getJson(`${cluster.node(name).url}/safe-to-stop`)).not.toBeNull();
     await cluster.signal(name, 'SIGTERM');
     await adds.more();

@@ -19,12 +19,8 @@ export interface NameLoad {
   expectStored(node: string): Promise<void>;
 }
 
-/** `program` runs the syncs. Each kind of write is made only if the old release has it. */
-export function createNameLoad(
-  cluster: Cluster,
-  program: string,
-  has: { readonly syncs: boolean; readonly edits: boolean },
-): NameLoad {
+/** `program` runs the syncs. */
+export function createNameLoad(cluster: Cluster, program: string): NameLoad {
   const folder = join(cluster.dir, 'synced');
   mkdirSync(folder);
   for (let at = 0; at < 40; at++) writeFileSync(join(folder, `${at}.txt`), `file ${at}`);
@@ -57,7 +53,7 @@ export function createNameLoad(
     return 'done';
   }
 
-  const writes = [...(has.syncs ? [sync] : []), ...(has.edits ? [edit] : [])];
+  const writes = [sync, edit];
   return {
     attempt: async (node) => void (await Promise.all(writes.map((write) => write(node)))),
     succeed: async (node) => {

@@ -2,19 +2,15 @@
  * A released version creates a cluster of three nodes. The current build then replaces it node by
  * node under constant writes, adds, syncs and edits. No data and no public name may be lost.
  */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
-import { supports } from '../../src/wire/features.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile, copiesWhere } from '../e2e/pins.ts';
-import { rowFileIn } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex } from '../e2e/writer.ts';
 import { createNameLoad } from './name-load.ts';
-import { programOfCommit, type Released, releasedCommits } from './releases.ts';
+import { programOfCommit, releasedCommits } from './releases.ts';
 import { metricsOf, routesOf, statusFieldsOf } from './surface.ts';
 
 const names = ['master-1', 'worker-1', 'worker-2'];
@@ -104,15 +100,11 @@ const allHealthy = (cluster: Cluster) =>
     { deadlineMs, seen: () => Promise.all(names.map(cluster.status)) },
   );
 
-export async function upgradeFrom(release: Released): Promise<Upgraded> {
-  const lacksRows = !supports(release, 'block-rows');
-  const released = programOfCommit(releasedCommits[release]);
+export async function upgradeFromLastRelease(): Promise<Upgraded> {
+  const released = programOfCommit(releasedCommits['0.7.0']);
   const started = await startReleased(released);
   const { cluster, programs } = started;
-  const load = createNameLoad(cluster, released, {
-    syncs: supports(release, 'names'),
-    edits: supports(release, 'edits'),
-  });
+  const load = createNameLoad(cluster, released);
   const identities = async () =>
     (await Promise.all(names.map(cluster.status))).map((page) => [
       page?.cluster.id,
@@ -160,8 +152,6 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
       }),
     ]);
   };
-  const nodesWithRows = (): string[] =>
-    names.filter((name) => existsSync(rowFileIn(join(cluster.node(name).data, 'content'))));
 
   await moreWrites();
   await addFileOn('worker-1');
@@ -184,8 +174,6 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
     await underAdds(async () => {
       await cluster.signal(name, 'SIGTERM');
       await moreWrites();
-      // Rows wait until every member can read them.
-      if (lacksRows) expect(nodesWithRows()).toEqual([]);
       programs.delete(name);
       cluster.start(name);
       await cluster.voters(3);
@@ -195,12 +183,9 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
     await addFileOn(name);
     // The last node to be upgraded sends content to the newer ones.
     if (name !== 'worker-2') await addFileOn('worker-2');
-    if (name !== 'worker-2' && !supports(release, 'locks'))
-      await expectNewFeaturesRefused(cluster, name);
     for (const node of new Set([name, 'worker-2'])) await load.succeed(node);
   }
   await writer.stop();
-  expect(nodesWithRows()).toEqual(names);
   for (const name of names) await load.expectStored(name);
 
   expect(await identities()).toEqual(identitiesBefore);
@@ -228,15 +213,4 @@ export async function upgradeFrom(release: Released): Promise<Upgraded> {
   };
   await expect.poll(missing, { timeout: deadlineMs, interval: 1000 }).toEqual([]);
   return started;
-}
-
-/** `name` has been upgraded, and worker-2 has not. */
-async function expectNewFeaturesRefused(cluster: Cluster, name: string): Promise<void> {
-  const { url, data } = cluster.node(name);
-  const run = (...words: string[]) =>
-    runCommand(cluster.program, words, { env: { BELLWETHER_URL: url, BELLWETHER_DATA: data } });
-  const tooOld = { exit: 4, err: expect.stringContaining('updated to release 0.7') };
-  expect(await run('lock', 'job', '--', 'true')).toMatchObject(tooOld);
-  expect(await run('token', 'create', '--role', 'worker', '--uses', '2')).toMatchObject(tooOld);
-  expect(await run('status', '--node', 'worker-2')).toMatchObject({ exit: 10 });
 }

@@ -1,10 +1,10 @@
-/** The rolling upgrade from the last release. rolling.long.test.ts has the earlier ones. */
+/** The rolling upgrade from the last release. */
 import { test } from 'vitest';
 import { expectFeaturesAfterPowerCut, expectTurnedAway } from './after-upgrade.ts';
-import { upgradeFrom } from './rolling-upgrade.ts';
+import { upgradeFromLastRelease } from './rolling-upgrade.ts';
 
 test('a rolling upgrade from 0.7.0 loses nothing, and the cluster then turns it away', async () => {
-  const upgraded = await upgradeFrom('0.7.0');
+  const upgraded = await upgradeFromLastRelease();
   await expectFeaturesAfterPowerCut(upgraded);
-  await expectTurnedAway(upgraded, '0.7.0');
+  await expectTurnedAway(upgraded);
 });

@@ -43,11 +43,8 @@ export async function commandsOf(
   run: (words: string[]) => Promise<Ended>,
   path: readonly string[] = [],
 ): Promise<string[]> {
-  const short = await run([...path, '--help']);
-  // From release 0.4.0 on, `--help` lists only the everyday commands.
-  const { exit, out, err } = short.out.includes('help --all')
-    ? await run(['help', '--all'])
-    : short;
+  // `--help` lists only the everyday commands.
+  const { exit, out, err } = await run(path.length === 0 ? ['help', '--all'] : [...path, '--help']);
   if (exit !== 0) throw new Error(`${path.join(' ')} --help exited with code ${exit}: ${err}`);
   const flags = termsOf(out, 'Options').flatMap((term) => term.match(/(?<!\S)--?[\w-]+/g) ?? []);
   const found = flags.map((flag) => [...path, flag].join(' '));

@@ -3120,7 +3120,7 @@ export interface Member {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
-  /** Absent until it reports, and before release 0.6 */
+  /** Absent until it reports */
   engine?: string;
   /** Of its machine, while its report is current */
   usage?: {
@@ -4148,8 +4148,6 @@ export interface NetworkKeys {
     sends: string | null;
     file: string | null;
   }[];
-  /** Of a rotation: the members before 0.7, for which ipfs-cluster's secret stays */
-  secretKeptFor?: string[];
 }
 export interface Authorities {
   authorities: {
@@ -4378,7 +4376,6 @@ export interface Usage {
     bytes: number;
     bytesWithCopies: number;
   }[];
-  /** Releases before 0.6 leave it out */
   oldVersions?: OldVersions;
 }
 export interface NodeUsage {

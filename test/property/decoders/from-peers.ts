@@ -34,7 +34,6 @@ import { decodeChange, decodeConfiguration } from '../../../src/wire/configurati
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
 import { daemonRequestSchema } from '../../../src/wire/daemon-message.ts';
 import { fromCbor } from '../../../src/wire/decode-checked.ts';
-import { editAnswerSchema, editRequestSchema } from '../../../src/wire/edit-message.ts';
 import {
   endUploadSchema,
   patchedSchema,
@@ -104,8 +103,6 @@ const schemas = Object.entries<unknown>({
   snapshotNameSchema,
   blocksWantedSchema,
   blocksAtSchema,
-  editRequestSchema,
-  editAnswerSchema,
   takeSchema,
   takenSchema,
   patchedSchema,

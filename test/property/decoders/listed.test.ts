@@ -128,7 +128,6 @@ const own: Readonly<Record<string, string>> = {
   'cli/commands/shared-index.ts': 'only whether it is JSON; the agent reads it',
   'consensus/follower.ts': 'configurations and openings, each by its decoder',
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
-  'content/transfer/legacy/block-server.ts': 'names that this very module gave to bitswap',
   'content/formats/file-nodes.ts': 'none: it only encodes dag-pb',
   'content/formats/malformed/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
   'content/formats/dag-edges.ts': 'a verified block that linksOf has decoded before',

@@ -24,6 +24,8 @@ test('index status counts the current versions, and names a file by its name', (
     embedder: {},
     failures: [{ cid: 'bafy', inName: 'work', path: 'a.pdf', error: 'damaged' }],
     retrying: [],
+    filesWithoutText: [],
+    filesPartlyRead: [],
     totals: { files: 19, bytes: 0, graph: {}, collections: [], unusable: { rows: [] } },
   } as unknown as IndexingReport;
   expect(indexingText(report, 100)).toMatch(

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { checkLine, checkOf } from '../../../src/cli/status-check.ts';
 import type { Status } from '../../../src/client/index.ts';
 
-function lineOf(severities: string[] | undefined, degradedReason: string | null = null): string {
-  const incidents = severities?.map((severity) => ({ severity, text: 'a | b\nc' }));
+function lineOf(severities: string[], degradedReason: string | null = null): string {
+  const incidents = severities.map((severity) => ({ severity, text: 'a | b\nc' }));
   const rest = { election: { leader: { name: 'm1' } }, counts: { healthy: 3, total: 3 } };
   return checkLine(checkOf({ incidents, degradedReason, ...rest } as Status));
 }
@@ -15,7 +15,6 @@ test.each([
   [['critical', 'warning'], null, 'CRITICAL: a / b c (and 1 more incident)'],
   [[], 'no-leader', 'WARNING'],
   [['warning'], 'no-quorum', 'CRITICAL'],
-  [undefined, null, 'UNKNOWN'],
 ])('the incidents %j with the reason %s give %j', (severities, reason, start) =>
   expect(lineOf(severities, reason)).toContain(`BELLWETHER ${start}`),
 );

@@ -11,6 +11,7 @@ import { pinHere, readAll } from '../../conformance/content.ts';
 import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
 import { type Block, carBytes, fileBlock, folderBlock, isStored, rawBlock } from './dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
+import { turnLinksIntoLists, turnRowsIntoFiles } from './old-stores.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -66,20 +67,17 @@ describe('bytes that a DAG links under two codecs', () => {
 });
 
 describe('a block list that omits blocks', () => {
-  /** Leaves the pin's list as release 0.2.0 stored it. */
-  function shorten(dir: string, more = ''): void {
-    const db = new DatabaseSync(join(dir, 'content.sqlite'));
-    db.exec(`DELETE FROM pin_blocks WHERE seq > 1; UPDATE pins SET blocks = 2, next_try_ms = 0;
-      ${more}`);
-    db.close();
-  }
-
   async function openShort(areCollected: boolean) {
-    const first = await place.openHere('a', { format: 3 });
+    const first = await place.openHere('a');
     await add(first.engine);
     await first.stop();
     const keys = leaves.map((leaf) => `'${blockKey(leaf.cid)}'`).join();
-    shorten(first.dir, areCollected ? `DELETE FROM blocks WHERE key IN (${keys})` : '');
+    turnLinksIntoLists(
+      first.dir,
+      `DELETE FROM pin_blocks WHERE block IN (SELECT id FROM blocks WHERE key IN (${keys}));
+       UPDATE pins SET blocks = 2, next_try_ms = 0;
+       ${areCollected ? `DELETE FROM blocks WHERE key IN (${keys})` : ''}`,
+    );
     if (areCollected) for (const leaf of leaves) embeddedBlocks(first.dir).remove(leaf.cid);
     return place.openHere('a');
   }
@@ -96,7 +94,6 @@ describe('a block list that omits blocks', () => {
   test('is reported if they are gone, and mended once a member has them', async () => {
     const node = await openShort(true);
     await expect.poll(() => statusOf(node)).toMatchObject({ state: 'unavailable' });
-    expect(node.damage).toMatchObject([{ what: 'block' }]);
     expect(await wholeRoots(node.engine.exportCar([cid], soon))).toEqual([]);
     const source = await place.openHere('b');
     await add(source.engine);
@@ -140,11 +137,19 @@ describe.each([
     'a member': (_node, { engine }) => readAll(engine.cat(cid, 'b', soon)),
   };
 
+  async function openFilled() {
+    const node = await place.openHere('a');
+    await add(node.engine);
+    if (writesRows) return node;
+    await node.stop();
+    turnRowsIntoFiles(node.dir);
+    return place.openHere('a');
+  }
+
   test.each(Object.entries(reads))('that %s reads is reported once', async (_name, read) => {
-    const node = await place.openHere('a', { format: writesRows ? 4 : 2 });
+    const node = await openFilled();
     const peer = await place.openHere('b');
     meet(node, peer);
-    await add(node.engine);
     harm(node.dir, file);
     for (let i = 0; i < 2; i++) await read(node, peer).catch(() => undefined);
     expect(node.damage).toMatchObject([{ what: 'block' }]);
@@ -153,8 +158,7 @@ describe.each([
   });
 
   test('is replaced when a backup is restored over it', async () => {
-    const node = await place.openHere('a', { format: writesRows ? 4 : 2 });
-    await add(node.engine);
+    const node = await openFilled();
     await node.stop();
     harm(node.dir, leaves[0]);
     await importBlocks(node.dir, Readable.from([carBytes(blocks)]), Date.now());

@@ -14,7 +14,7 @@ import { completeDag } from './stored-pins.ts';
 
 export const keyOf = ({ cid }: Block): string => blockKey(cid);
 
-export function openMemoryStorage(format: 3 | 4 = 4) {
+export function openMemoryStorage() {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-storage-'));
   const disk = new Map<string, Uint8Array>();
   /** Tests may replace its functions. */
@@ -28,7 +28,7 @@ export function openMemoryStorage(format: 3 | 4 = 4) {
       yield* [...disk.keys()];
     },
   };
-  const storage = openStorage({ diskFree: () => 1e12, files: () => files }, { dir, format });
+  const storage = openStorage({ diskFree: () => 1e12, files: () => files }, { dir });
   const { db, store, table } = storage;
   onTestFinished(() => {
     db.close();

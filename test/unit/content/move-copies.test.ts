@@ -9,7 +9,7 @@ beforeEach(() => void vi.useFakeTimers());
 function moveOf(...cids: string[]) {
   const left = new Set(cids);
   const states = new Map<string, string>();
-  const store = { isReady: true, hasUncheckedList: false };
+  const store = { isReady: true };
   const steps: string[] = [];
   /** Each runs once, within the step of that name. */
   const during = new Map<string, () => unknown>();
@@ -32,7 +32,6 @@ function moveOf(...cids: string[]) {
     table: {
       page: (after: string | null) => (after === null ? [...left].map((cid) => ({ cid })) : []),
       find: (cid: string) => (left.has(cid) ? { cid } : null),
-      hasUncheckedList: () => store.hasUncheckedList,
     },
     isReady: () => store.isReady,
     hasBlocksOf: (cid: string) => cid !== 'empty',
@@ -77,13 +76,11 @@ test("a copy stays if it can't be read back", async () => {
   expect(await rounds()).toContain('verify a, failed, verify a, remove a');
 });
 
-test("nothing is freed while the old store is down, or its lists can't be trusted", async () => {
+test('nothing is freed while the old store is down', async () => {
   const { states, store, rounds } = moveOf('a', 'b');
   states.set('a', 'pinned');
   store.isReady = false;
   expect(await rounds()).toBe('');
-  Object.assign(store, { isReady: true, hasUncheckedList: true });
-  expect(await rounds()).toBe('verify a, remove a');
 });
 
 test('a removal frees both copies, and a round in between does not bring the pin back', async () => {

@@ -13,6 +13,7 @@ import { pinHere } from '../../conformance/content.ts';
 import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
 import { type Block, carBytes, folderBlock, isStored, rawBlock, shardBlock } from './dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
+import { turnLinksIntoLists } from './old-stores.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -311,9 +312,9 @@ test('counts, own bytes, challenges and collections agree with a model', async (
         expect(isStored(node.dir, block)).toBe(needed.has(blockKey(block.cid)));
       expect(defectOf(node)).toBeNull();
 
-      // Its store has shared nothing, and keeps the lists of older releases.
+      // Its store has shared nothing.
       const [root] = pinned;
-      const other = await place.openHere(`b${run}`, { format: 3 });
+      const other = await place.openHere(`b${run}`);
       if (root !== undefined) {
         const cid = `${root.cid}`;
         await add(other, root);
@@ -335,45 +336,21 @@ test('counts, own bytes, challenges and collections agree with a model', async (
   );
 });
 
-describe('the block lists of older releases', () => {
-  test('become links without a read of the leaves, and stay until the format is raised', async () => {
-    const { roots, shared } = versionsOf(2, 10);
-    const old = await place.openHere('a', { format: 3 });
-    for (const root of roots) await add(old, root);
-    const links = rowsOf(old, 'links');
-    const proof = await old.engine.challenge(`${roots[1].cid}`, 1234, 'nonce');
-    await old.stop();
-    embeddedBlocks(old.dir).overwrite(shared.cid, 'rot');
+test('the block lists of older releases become the same links', async () => {
+  const { roots } = versionsOf(2, 10);
+  const old = await place.openHere('a');
+  for (const root of roots) await add(old, root);
+  const links = rowsOf(old, 'links');
+  const proof = await old.engine.challenge(`${roots[1].cid}`, 1234, 'nonce');
+  await old.stop();
+  turnLinksIntoLists(old.dir);
 
-    const node = await place.openHere('a', { format: 3 });
-    expect(await node.engine.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
-    expect(node.damage).toEqual([]);
-    expect(rowsOf(node, 'links')).toBe(links);
-    expect(await node.engine.challenge(`${roots[1].cid}`, 1234, 'nonce')).toBe(proof);
-    expect(rowsOf(node, 'pin_blocks')).toBe(2 * blocksOf(roots[0]).size);
-    expect(defectOf(node)).toBeNull();
-    await node.stop();
-
-    const raised = await place.open('a');
-    await expect.poll(() => rowsOf(raised, 'pin_blocks')).toBe(0);
-  });
-
-  test('are made anew after an older release has opened a store without them', async () => {
-    const { roots } = versionsOf(2, 3);
-    const first = await place.openHere('a');
-    await add(first, roots[0]);
-    await first.stop();
-    {
-      using db = new DatabaseSync(tableOf(first));
-      db.exec('DELETE FROM holds WHERE holder < 0'); // as every older release does at its start
-      expect(db.prepare('SELECT state FROM pins').all()).toEqual([{ state: 'queued' }]);
-    }
-    expect(rowsOf(first, 'holds')).toBe(blocksOf(roots[0]).size);
-    const again = await place.openHere('a', { format: 3 });
-    await expect.poll(() => stateOf(again, roots[0])).toBe('pinned');
-    expect(rowsOf(again, 'pin_blocks')).toBe(blocksOf(roots[0]).size);
-    expect(again.damage).toEqual([]);
-  });
+  const node = await place.openHere('a');
+  expect(await node.engine.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
+  for (const root of roots) await expect.poll(() => stateOf(node, root)).toBe('pinned');
+  expect(await node.engine.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
+  expect([node.damage, rowsOf(node, 'links'), defectOf(node)]).toEqual([[], links, null]);
+  expect(await node.engine.challenge(`${roots[1].cid}`, 1234, 'nonce')).toBe(proof);
 });
 
 test('a sorted listing finds a damaged shard, and serves none of its entries', async () => {

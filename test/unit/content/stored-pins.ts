@@ -21,10 +21,9 @@ export async function completeBlock(
   const root = { code: rawCode } as CID;
   const { id: rootId, bytes } = present(links.find(root, key), 'the block');
   const nodes = [{ id: rootId, key, children: [] }];
-  await table.lists.write(id, [key]);
   return table.complete(
     id,
-    { root, rootId, nodes, stamp: 1, whole: [], broken: [], count: { blocks: 1, bytes } },
+    { root, rootId, nodes, whole: [], broken: [], count: { blocks: 1, bytes } },
     0,
   );
 }

@@ -96,15 +96,13 @@ test("a worker reads another node's daemons, and controls its own by name", asyn
   expect(await worker.ask('worker-1', stop)).toMatchObject({ state: 'stopped' });
 });
 
-test('an unknown, an older, a starting and a silent member each get their own error', async () => {
+test('an unknown, a starting and a silent member each get their own error', async () => {
   const { start, fail } = createFleet();
   const { ask } = start('master-1');
-  fail('worker-1', new AgentError('not-built', 'this node answers no request daemons'));
   fail('worker-2', new AgentError('timeout', 'no answer within 5000 ms'));
   fail('worker-3', new AgentError('not-built', 'this node answers no request daemons'));
   await expect(ask('worker-3', stop)).rejects.toMatchObject({ code: 'unavailable' });
   await expect(ask('worker-9', status)).rejects.toThrow('no member is called worker-9');
-  await expect(ask('worker-1', status)).rejects.toThrow('worker-1 runs a release before 0.3');
   await expect(ask('worker-2', status)).rejects.toMatchObject({ code: 'unavailable' });
   await expect(ask('worker-2', stop)).rejects.toMatchObject({ code: 'outcome-unknown' });
 });

@@ -1,12 +1,10 @@
 /** Machines with a kubo each, which share one stop reservation. Needs fake timers. */
 import type { Problem } from '../../../src/daemons/api.ts';
 import type { Daemons } from '../../../src/daemons/local-daemons.ts';
-import type { OlderLock } from '../../../src/fleet/legacy/older-lock.ts';
 import { createRestarts, type RestartsDeps } from '../../../src/fleet/restarts.ts';
 import type { Operations } from '../../../src/operations/api.ts';
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-const noLock: OlderLock = { during: (turn) => turn() };
 
 export function createTurnFleet() {
   const beganMs = Date.now();
@@ -17,16 +15,15 @@ export function createTurnFleet() {
     reasons: [] as string[],
     unknownCopies: [] as { overdue: boolean }[],
     nowMs,
-    depsOf,
     machine,
   };
 
-  function depsOf(name: string): Omit<RestartsDeps, 'daemons' | 'olderLock' | 'event'> {
-    const inTurn: Operations['inTurn'] = async ({ waitsFor, onBehalfOf }, work) => {
+  function depsOf(name: string): Omit<RestartsDeps, 'daemons' | 'event'> {
+    const inTurn: Operations['inTurn'] = async ({ waitsFor }, work) => {
       if (fleet.holder !== null) return `${fleet.holder} holds it`;
       const reason = fleet.reasons.find(waitsFor);
       if (reason !== undefined) return reason;
-      fleet.holder = onBehalfOf ?? name;
+      fleet.holder = name;
       await work();
       fleet.holder = null;
       return null;
@@ -41,7 +38,7 @@ export function createTurnFleet() {
     };
   }
 
-  function machine(name: string, olderLock: OlderLock = noLock) {
+  function machine(name: string) {
     const kubo = {
       state: 'running',
       held: null as string | null,
@@ -69,7 +66,7 @@ export function createTurnFleet() {
       ({ one: () => ({ view, ask }), views: () => [view()] }) as unknown as Daemons;
     const events: string[] = [];
     const event = (type: string): void => void events.push(type);
-    const restarts = createRestarts({ ...depsOf(name), daemons, olderLock, event });
+    const restarts = createRestarts({ ...depsOf(name), daemons, event });
     return { kubo, daemons, events, restarts };
   }
 

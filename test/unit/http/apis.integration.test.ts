@@ -12,7 +12,6 @@ import type { Role } from '../../../src/wire/member.ts';
 import type { PinFields } from '../../../src/wire/pin-fields.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { featuresOf } from '../features.ts';
 import { type Api, type Call, file, pinApis, unpinApis } from './apis.ts';
 import { createTestAgent, token, useEngine } from './test-agent.ts';
 
@@ -34,10 +33,9 @@ interface Setting {
   readonly removed?: number;
   readonly scope?: Scope;
   readonly role?: Role;
-  readonly isUpgrading?: true;
 }
 
-async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpgrading }: Setting) {
+async function setUp({ pinned, named, removed = 0, scope, role = 'master' }: Setting) {
   const agent = createTestAgent({ role });
   useEngine(agent, engine);
   agent.members = members;
@@ -53,7 +51,6 @@ async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpg
     others.map((cid) => ({ action: 'unpin', cid })),
     how,
   );
-  if (isUpgrading) Object.assign(agent, { features: featuresOf('0.2.0') });
   const { tokens, owner } = agent.access;
   const own = scope && (await tokens.create({ scope, name: null, ttlMs: null }, owner, 1000)).token;
 
@@ -122,11 +119,6 @@ const pinCases: Record<string, Case> = {
   'a rule of nodes': { fields: { on: ['n1', 'n2'] }, gives: { on: ['n1', 'n2'], min: 2, max: 2 } },
   'a rule that too few nodes meet': { fields: { on: ['n1'], min: 2 }, refused: 'allows only n1' },
   'an unknown tag': { fields: { on: ['disk=tape'] }, refused: 'the tags are', unless: hasNoTags },
-  'a rule during an upgrade': {
-    isUpgrading: true,
-    fields: { on: ['n1', 'n2'] },
-    refused: 'once every member has been updated',
-  },
   "a minimum that the pin's rule cannot meet": {
     pinned: onSsd,
     named: 'site',

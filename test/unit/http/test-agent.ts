@@ -22,6 +22,7 @@ import { localRead } from '../../../src/pins/api.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
 import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
+import { firstAllocation } from '../../../src/replication/plan/first-allocation.ts';
 import { createTasks, type Tasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
 import { createMemberRelay } from '../../../src/status/member-relay.ts';
@@ -32,7 +33,6 @@ import { type Command, encodeEnvelope } from '../../../src/wire/command.ts';
 import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createBench, sessionA } from '../catalog/log-writer.ts';
-import { allFeatures } from '../features.ts';
 import { pinStatus } from '../replication/fake-engine.ts';
 import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
@@ -167,12 +167,18 @@ function editPortsOf(agent: () => TestAgent): EditPorts {
       members: () => agent().members as never,
       isReachable: () => true,
       isDraining: () => false,
-      hasFeature: () => false,
       isSearchEnabled: () => agent().search().isEnabled,
     },
     calls: {
       'catalog.catchUp': async () => undefined,
-      standIns: async () => ({ peers: [] }),
+      // No leader allocates the pin of a sync here, until an edit asks for holders.
+      standIns: async ({ request: { name } }) => {
+        const { bench } = agent();
+        const { pin } = queries['edits.base'](bench.db, { name });
+        const peers = [leaderNode.peerId];
+        if (pin?.allocation.version === 0) bench.run(firstAllocation(pin.cid, peers, 0));
+        return { peers };
+      },
       takers: async () => ({ term: 0, takers: [] }),
       take: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
       prepare: ({ request: { cid, blocks } }) =>
@@ -255,7 +261,6 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       events.push(event);
       for (const listener of listeners) listener(event);
     },
-    features: allFeatures,
     monitoring: () => {
       throw new AgentError('unavailable', 'the agent has not joined');
     },
@@ -431,7 +436,6 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     nameOf: (peer) => peer,
     editPorts: () => editPortsOf(() => agent),
     turnOf: (name) => agent.pinset.names.turnOf(name),
-    passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],
     isChainCompared: () => true,

@@ -4,7 +4,7 @@ import { createPrng } from '../../../src/base/prng.ts';
 import { createPatchReceiver, createPatchSender } from '../../../src/names/edit-patches.ts';
 import { applyPatch } from '../../../src/wire/block-patch.ts';
 import { decode, encode } from '../../../src/wire/cbor.ts';
-import { type Patched, type Prepare, patchedSchema } from '../../../src/wire/edit-protocol.ts';
+import { type Prepare, patchedSchema } from '../../../src/wire/edit-protocol.ts';
 import type { CopyStatus } from '../../../src/wire/node-message.ts';
 
 const copy = { state: 'pinned' } as CopyStatus;
@@ -62,14 +62,6 @@ test('a holder that has restarted gets the whole folder', async () => {
   holder.answer = createPatchReceiver(holder.store);
   expect(await send(upTo(101))).toHaveLength(2);
   expect((await send(upTo(102)))[0]).toBeLessThan(600);
-});
-
-test('a holder of an older release gets whole folders, also after a rollback', async () => {
-  const { holder, send } = createLink();
-  await send(upTo(100));
-  holder.answer = async (_from, request: Patched) => ({ copy: await holder.store(request) });
-  expect(await send(upTo(101))).toHaveLength(2);
-  expect(await send(upTo(102))).toHaveLength(1);
 });
 
 test('a small patch cannot make a large block', () => {

@@ -8,10 +8,8 @@ import { present } from '../../../src/base/assert.ts';
 import { fallbackOf } from '../../../src/catalog/names.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import type { Rights } from '../../../src/node/access/api.ts';
-import { CopiesTimeout } from '../../../src/replication/copy-waits.ts';
 import { begunMarker, putRow } from '../../../src/search/plan/rows.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { featuresOf } from '../features.ts';
 import { useEngine } from '../http/test-agent.ts';
 import { useNodes } from './cluster.ts';
 
@@ -21,7 +19,7 @@ afterAll(() => place.close());
 const { engine } = await place.openHere('edits');
 const owner: Rights = { id: 'node:master-1', scope: 'admin', only: null };
 
-function setUp({ isLegacy = false } = {}) {
+function setUp() {
   const node = nodeOf();
   const { agent, bench } = node;
   useEngine(agent, engine);
@@ -32,7 +30,6 @@ function setUp({ isLegacy = false } = {}) {
   agent.clusterWallMs = agent.reachedWallMs;
   agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
-  if (isLegacy) Object.assign(agent, { features: featuresOf('0.4.0') });
   const put = (path: string, body: string, how = {}, caller = owner) =>
     agent.pinset.names.edit(caller, { name: 'home', ...how }, [
       { type: 'put', path, content: { file: Readable.from([Buffer.from(body)]) } },
@@ -140,9 +137,9 @@ test("a user's own pin is listed, although it has the name and the expiry of an 
   expect(JSON.stringify((await call('GET', '/v1/files')).body)).toContain(cid);
 });
 
-describe.each([{ isLegacy: false }, { isLegacy: true }])('legacy: $isLegacy', (how) => {
+describe('edits that wait together', () => {
   test('after a move by another node, the edit is applied to the new version', async () => {
-    const { meanwhile, put, set, read } = setUp(how);
+    const { meanwhile, put, set, read } = setUp();
     const first = await put('a', 'one');
     await put('a', 'two');
     meanwhile.push(() => set('home', first.cid));
@@ -151,41 +148,10 @@ describe.each([{ isLegacy: false }, { isLegacy: true }])('legacy: $isLegacy', (h
   });
 
   test('of edits that wait together, a refused one fails no other', async () => {
-    const { put, read } = setUp(how);
+    const { put, read } = setUp();
     await put('file', 'x');
     const ends = await Promise.allSettled([put('a', 'a'), put('file/b', 'b'), put('c', 'c')]);
     expect(ends.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
     expect([await read('a'), await read('c')]).toEqual(['a', 'c']);
-  });
-});
-
-describe('beside release 0.4', () => {
-  test('the name moves only once the holders have the state', async () => {
-    const { agent, put, current, pins } = setUp({ isLegacy: true });
-    const { cid } = await put('a', 'one');
-    const why = '1 of its 2 copies are verified';
-    Object.assign(agent, {
-      waitForCopies: () => Promise.reject(new CopiesTimeout({ cid, verified: 1 }, why)),
-    });
-    await expect(put('a', 'two')).rejects.toThrow(`the edit was not made: ${why}`);
-    expect(current()).toBe(cid);
-    await expect.poll(pins).toEqual([cid]);
-  });
-
-  test('a passed state stays while a slow holder has it or fetches it', async () => {
-    const { agent, put, pinnedOf } = setUp({ isLegacy: true });
-    const states: string[] = [];
-    for (const path of ['a', 'b', 'c', 'd', 'e']) states.push((await put(path, path)).cid);
-    const { pin } = agent;
-    let ownUpTo = 1;
-    agent.pin = async (cid) => {
-      const shown = await pin(cid);
-      const own = present(shown.copies[0], 'a copy');
-      const slow = { ...own, peerId: 'slow', verified: states.indexOf(cid) <= ownUpTo };
-      return { ...shown, copies: [...shown.copies, slow] };
-    };
-    expect(await pinnedOf(...states)).toEqual([states[1], states[2], states[4]]);
-    ownUpTo = 4;
-    expect(await pinnedOf(...states)).toEqual([states[4]]);
   });
 });

@@ -5,7 +5,6 @@ import { queries } from '../../../src/catalog/queries.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { pin } from '../catalog/log-writer.ts';
-import { featuresOf } from '../features.ts';
 import { useNodes } from './cluster.ts';
 
 const setUp = useNodes();
@@ -143,16 +142,6 @@ test('names are listed in pages, and their number is limited', async () => {
   await set('n1000', c);
   await set('n1000', a);
   expect(queries['tree.searched'](bench.db, {}).folded).toEqual([c]);
-});
-
-test('no name is made while a member may run an older release', async () => {
-  const { agent, call, set, rows } = setUp();
-  await set('older', a);
-  Object.assign(agent, { features: featuresOf('0.2.0') });
-  const before = rows();
-  expect((await call('PUT', site, { cid: b })).body.detail).toContain('release 0.3');
-  expect(rows()).toEqual(before);
-  await set('older', b);
 });
 
 test('bad input is refused with its cause, and writes nothing', async () => {

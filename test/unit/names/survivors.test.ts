@@ -83,13 +83,6 @@ test('it is refused while it is not known which state is left', async () => {
   expect(recordOf().versions[0].cid).toBe(lost);
 });
 
-test('under an older leader it goes back from a version that has a copy', async () => {
-  const { answer, rollback, verified } = await setUp();
-  answer(null);
-  verified.add(lost);
-  expect((await rollback()).body.cid).toBe(earlier);
-});
-
 test('it never goes to a state that may be of a removed name', async () => {
   const { answer, rollback, state, recordOf } = await setUp();
   answer({ state: 'absent', states: [{ ...state, isOwn: false }] });

@@ -179,13 +179,6 @@ test('the leader asks again while only re-hashes are in the way', async () => {
   expect(done).toEqual(['w1 removed by op']);
 });
 
-test('a voter proposes to leave where the leader is too old to be asked', async () => {
-  const { state, done, leave } = asking(true);
-  state.failure = 'not-built';
-  await leave();
-  expect(done).toEqual(['n1 removed by op']);
-});
-
 test('a leader judges itself and hands over in one turn, then the next one takes it out', async () => {
   const { state, done, leave, asked } = asking(true);
   state.leader = 'n1';

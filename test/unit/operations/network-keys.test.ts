@@ -5,7 +5,7 @@ import type { MemberState } from '../../../src/health/rules/watched-member.ts';
 import { createNetworkKeys } from '../../../src/operations/network-keys.ts';
 import type { Command } from '../../../src/wire/command.ts';
 import type { HealthGossip } from '../../../src/wire/health-record.ts';
-import { changesSecret, isMadeAfter, markedKey } from '../../../src/wire/key-marks.ts';
+import { changesSecret, isMadeAfter } from '../../../src/wire/key-marks.ts';
 import { networkKeyFingerprint } from '../../../src/wire/network-key.ts';
 
 type Published = HealthGossip['networkKeys'];
@@ -29,7 +29,6 @@ function setUp() {
     records: [] as NetworkKeyRecord[],
     said: { m: onA, w: onA } as Record<string, Published>,
     states: { m: 'alive', w: 'alive' } as Record<string, MemberState>,
-    versions: { m: '0.7.0', w: '0.7.0' } as Record<string, string>,
     decides: true,
   };
   const commands: Command[] = [];
@@ -54,7 +53,6 @@ function setUp() {
       const record = { type: 'health', networkKeys } as HealthGossip;
       return { state: world.states[peer] ?? 'alive', record };
     },
-    versionOf: (peer) => world.versions[peer] ?? null,
     lastRemoved: () => 'gone',
     query: async () => ({ keys: world.records }) as never,
     catchUp: async () => undefined,
@@ -87,24 +85,12 @@ test('before any rotation there is one key, and rotate adds another to it', asyn
   expect(JSON.stringify(events)).not.toContain(made);
 });
 
-test("a rotation changes ipfs-cluster's secret, unless a running member would keep it", async () => {
-  const { keys, world, commands } = setUp();
-  async function rotate() {
-    const { secretKeptFor } = await keys.rotate('ann');
-    const added = commands.at(-1);
-    const key = added?.type === 'network-key.add' ? added.key : '';
-    expect(isMadeAfter(key, 'gone')).toBe(true);
-    return [changesSecret(key), secretKeptFor];
-  }
-  expect(await rotate()).toEqual([true, undefined]);
-  world.versions.w = '0.6.0';
-  expect(await rotate()).toEqual([false, ['w']]);
-  world.states.w = 'failed';
-  expect(await rotate()).toEqual([true, undefined]);
-  // The first secret may be known outside, so no later key returns to it.
-  world.states.w = 'alive';
-  world.records = [row(markedKey('c'.repeat(48), { changesSecret: true, after: null }), 'sending')];
-  expect(await rotate()).toEqual([true, undefined]);
+test("a rotation changes ipfs-cluster's secret, and names the last member that was removed", async () => {
+  const { keys, commands } = setUp();
+  await keys.rotate('ann');
+  const added = commands.at(-1);
+  const key = added?.type === 'network-key.add' ? added.key : '';
+  expect([changesSecret(key), isMadeAfter(key, 'gone')]).toEqual([true, true]);
 });
 
 test('rotate is refused where somebody could not follow, and names them', async () => {

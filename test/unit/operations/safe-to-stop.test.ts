@@ -36,13 +36,12 @@ interface Cluster {
   /** An edit lands on the asking node alone, just before its reservation. */
   readonly isEdited?: boolean;
   readonly reservation?: StopReservationRow | null;
-  readonly guest?: string | null;
 }
 
 /** A leader, alone in voting unless told otherwise, asked by the others. */
 function leader(cluster: Partial<Cluster> = {}) {
   const { facts = factsOf(['m1']), isEdited = false } = cluster;
-  const { reservation = null, guest = null } = cluster;
+  const { reservation = null } = cluster;
   const { pace, pass } = paceOf();
   const proposed: string[] = [];
   let answer = async (_from: string, body: Uint8Array) => body;
@@ -71,7 +70,6 @@ function leader(cluster: Partial<Cluster> = {}) {
     node: node as unknown as Node,
     nowMs: () => 0,
     reservation: async () => reservation,
-    guest: () => guest,
     facts: () => facts,
     writes: async () => cluster.writes,
     appliedIndex: () => 0,
@@ -120,12 +118,6 @@ test("prolonging a turn does not shorten the member's longer reservation", async
   expect(proposed).toEqual([]);
   await ask('x1', 5000, prolonging);
   expect(proposed).toEqual(['x1']);
-});
-
-test('a reservation that the leader holds for a member counts against the leader', async () => {
-  const { ask } = leader({ reservation: { peer: 'm1', version: 3, forMs: 5000 }, guest: 'x1' });
-  expect((await ask('m1')).reasons[0]?.detail).toContain('x1 holds the stop reservation');
-  expect((await ask('x1')).reasons).toEqual([]);
 });
 
 test('a member that asks for the turn all the time fills no log, and gets it later', async () => {

@@ -13,7 +13,7 @@ describe('a request', () => {
   ];
   const usual = { min: 2, max: 3 };
   const policyFor = (request: RuleRequest, on?: string[]) =>
-    placementOf(request, on ? { ...usual, on } : null, { members, usual, takesRules: true });
+    placementOf(request, on ? { ...usual, on } : null, { members, usual });
 
   test.each<[RuleRequest, number | undefined]>([
     [{ on: ['a'], min: 1 }, 1],
@@ -37,14 +37,6 @@ describe('a request', () => {
     [{ everywhere: true, max: 2 }, 'give one of them'],
   ])('%j is refused', (request, text) => {
     expect(() => policyFor(request)).toThrow(text);
-  });
-
-  test('sets no rule while a member might not honour it', () => {
-    const fleet = { members, usual, takesRules: false };
-    expect(() => placementOf({ on: ['a', 'b'] }, null, fleet)).toThrow(
-      'every member has been updated',
-    );
-    expect(placementOf({ min: 1 }, null, fleet).min).toBe(1);
   });
 
   test('is checked against the rule that the pin has, if it raises the minimum', () => {

@@ -54,6 +54,6 @@ test('every other operation only reads, or is called by a member', () => {
       .sort()
       .join(' '),
   ).toBe(
-    'diff history historyAt keys oldVersions publishedPath ruleConflict serveTurn stranded takeEdits takeLegacyEdits turnOf withSettings',
+    'diff history historyAt keys oldVersions publishedPath ruleConflict serveTurn stranded takeEdits turnOf withSettings',
   );
 });

@@ -35,7 +35,7 @@ describe('the fields of a request', () => {
 });
 
 describe('a change', () => {
-  const facts = { members: [], usual: { min: 2, max: 3 }, takesRules: true, wallMs: nowMs };
+  const facts = { members: [], usual: { min: 2, max: 3 }, wallMs: nowMs };
   const put = (wanted: WantedPin, expectedVersion?: number): Change => {
     return { action: 'pin', cid: 'x', spelling: 'x', wanted, expectedVersion };
   };

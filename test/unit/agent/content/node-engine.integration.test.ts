@@ -9,7 +9,6 @@ import {
 } from '../../../../src/agent/content/node-engine.ts';
 import { type Config, loadConfig } from '../../../../src/node/config/config.ts';
 import { freePorts } from '../../../e2e/ports.ts';
-import { allFeatures } from '../../features.ts';
 
 /** An engine as the configuration wants it, with these settings of content. */
 async function openEngine(content: Partial<Config['content']>, events: string[] = []) {
@@ -23,7 +22,6 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
         certificate: () => ({ role: 'worker' }),
         directory: { onChange: () => undefined },
       },
-      features: allFeatures,
       config: { ...config, content: { ...config.content, ...content } },
       folder: { contentDir: join(dir, 'content'), catalogDir: dir },
       event: (type: string) => events.push(type),

@@ -429,24 +429,6 @@ test('a failure names the node, and not its peer id', async () => {
   expect(await putFile('a', 'one')).toMatchObject({ detail: 'not connected to nas' });
 });
 
-test('a node that has not applied the release of its cluster yet honours a key', async () => {
-  const { agent, putFile, json } = await setUp();
-  const keyed = { 'idempotency-key': 'once' };
-  await putFile('a.txt', 'first', keyed);
-  await putFile('a.txt', 'second');
-  const [{ cid }] = await json('name', 'ls');
-  let isBehind = true;
-  const { query, features } = agent;
-  const has: typeof features.has = async (feature) => !isBehind && features.has(feature);
-  Object.assign(agent, { features: { ...features, has } });
-  agent.query = (name, args, how) => {
-    isBehind &&= how.consistency !== 'linearizable';
-    return query(name, args, how);
-  };
-  expect((await putFile('a.txt', 'first', keyed)).status).toBe(200);
-  expect(await json('name', 'ls')).toMatchObject([{ cid }]);
-});
-
 test('an error names the path and the option as they were typed', async () => {
   const { putFile, cli } = await setUp();
   await putFile('a.txt', 'one');

@@ -7,8 +7,8 @@ import { keyOf, openMemoryStorage } from '../memory-storage.ts';
 const [a, b, c] = [rawBlock('a'), rawBlock('b'), rawBlock('c')];
 const cidOf = ({ cid }: Block): string => `${cid}`;
 
-function setUp({ format = 4 as 3 | 4, isEmbedded = true } = {}) {
-  const storage = openMemoryStorage(format);
+function setUp({ isEmbedded = true } = {}) {
+  const storage = openMemoryStorage();
   const pushed = new Map<string, Uint8Array>();
   const changed: string[] = [];
   const watch = { checkOpenFiles: (): void => undefined };
@@ -76,13 +76,10 @@ test('each file of a batch gets its own answer', async () => {
   expect(states([a, b, c])).toEqual([undefined, 'pinned', 'queued']);
 });
 
-test.each([{ isEmbedded: false }, { format: 3 as const }])(
-  '%j leaves it to the caller',
-  async (how) => {
-    const { pinEach, disk } = setUp(how);
-    expect([await pinEach([a]), disk.size]).toEqual([[false], 0]);
-  },
-);
+test('another engine leaves it to the caller', async () => {
+  const { pinEach, disk } = setUp({ isEmbedded: false });
+  expect([await pinEach([a]), disk.size]).toEqual([[false], 0]);
+});
 
 test.each(['a write', 'the check of the open files'])(
   'if %s fails, nothing stays',

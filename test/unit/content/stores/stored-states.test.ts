@@ -38,7 +38,7 @@ test.each([
   [0, 'orphans'],
   [-1, 'work'],
   [1 - 2 ** 52, 'work'],
-  [-(2 ** 52), 'no-lists'],
+  [-(2 ** 52), 'migrated'],
 ])('the GC lease %d is of the kind %s', (gcLease, kind) => {
   expect(states.gcLeaseKindOf(gcLease)).toBe(kind);
 });

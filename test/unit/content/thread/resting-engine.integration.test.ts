@@ -55,7 +55,7 @@ test('the thread starts at the first read, as the host that the members have adm
   const published = engine.provider();
   expect(published).toMatchObject({ addresses: [], onDemand: true });
   holder.setProviders([published]);
-  const absent = [...'abcd'].map((peerId) => ({ peerId, addresses: [], tls: true }));
+  const absent = [...'abcd'].map((peerId) => ({ peerId, addresses: [] }));
   engine.setProviders([...absent, holder.provider()]);
   expect(await engine.usage()).toEqual({ bytesStored: 0, bytesFree: 5000, blocks: 0 });
   expect([await engine.pinsOf([cid]), await engine.leases('epoch')]).toEqual([[], []]);

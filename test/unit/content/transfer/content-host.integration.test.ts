@@ -14,7 +14,6 @@ import {
   type ContentHost,
   createContentHost,
 } from '../../../../src/content/transfer/content-host.ts';
-import { noticeBytes } from '../../../../src/content/transfer/legacy/bitswap-host.ts';
 import type { Want } from '../../../../src/content/transfer/transport.ts';
 import { encodeGossip } from '../../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../../src/wire/network-key.ts';
@@ -89,18 +88,6 @@ async function relayTo(address: string) {
   };
 }
 
-test("parts of a block count as a sign of life, but the peer's requests don't", () => {
-  const seen: string[] = [];
-  const stream = { onData: () => void seen.push('taken') };
-  noticeBytes(stream, () => seen.push('told'));
-  const pass = stream.onData as (data: Uint8Array) => void;
-  pass(new Uint8Array(60_000));
-  expect(seen).toEqual(['taken']);
-  pass(new Uint8Array(60_000));
-  pass(new Uint8Array(10));
-  expect(seen).toEqual(['taken', 'told', 'taken', 'told', 'taken']);
-});
-
 test('the current public address of the network card is announced', async () => {
   const { engine } = await place.openHere('a', { listen: ['/ip4/0.0.0.0/tcp/0'] });
   for (const address of ['5.9.0.1', '5.9.0.2']) {
@@ -159,12 +146,7 @@ test('a block that a provider has lost comes from the next one, at once', async 
   expect(read.equals(tree.f)).toBe(true);
 });
 
-const protocols = [
-  { protocol: 'TLS', tls: true },
-  { protocol: 'bitswap', tls: undefined },
-];
-
-test.each(protocols)('$protocol: blocks are read as they go out', async ({ tls }) => {
+test('blocks are read as they go out', async () => {
   const bytes = new Map<BlockKey, Uint8Array>();
   const wants: Want[] = [];
   for (let i = 0; i < 64; i++) {
@@ -185,8 +167,8 @@ test.each(protocols)('$protocol: blocks are read as they go out', async ({ tls }
   const asker = await openHost(undefined, (cid) => {
     if (arrived.add(blockKey(cid)).size === wants.length) resolve();
   });
-  source.setMembers([{ peerId: asker.peerId, tls }]);
-  asker.setMembers([{ peerId: source.peerId, tls }]);
+  source.setMembers([{ peerId: asker.peerId }]);
+  asker.setMembers([{ peerId: source.peerId }]);
   await asker.dial(source.peerId, source.addresses(), 5000);
   await asker.send(source.peerId, wants);
   await all;
@@ -194,7 +176,7 @@ test.each(protocols)('$protocol: blocks are read as they go out', async ({ tls }
   await Promise.all([source.stop(), asker.stop()]);
 });
 
-test.each(protocols)('$protocol: a slow block delays no answer to a question', async ({ tls }) => {
+test('a slow block delays no answer to a question', async () => {
   const block = new Uint8Array(1);
   const slow = CID.createV1(rawCode, await sha256.digest(block));
   const other = CID.createV1(rawCode, await sha256.digest(new Uint8Array(2)));
@@ -210,8 +192,8 @@ test.each(protocols)('$protocol: a slow block delays no answer to a question', a
     (cid) => received.push(`block ${cid}`),
     (cid) => received.push(`answer ${cid}`),
   );
-  source.setMembers([{ peerId: asker.peerId, tls }]);
-  asker.setMembers([{ peerId: source.peerId, tls }]);
+  source.setMembers([{ peerId: asker.peerId }]);
+  asker.setMembers([{ peerId: source.peerId }]);
   await asker.dial(source.peerId, source.addresses(), 5000);
   await asker.send(source.peerId, [{ cid: slow, kind: 'block' }]);
   await reading.promise;
@@ -222,7 +204,7 @@ test.each(protocols)('$protocol: a slow block delays no answer to a question', a
   await Promise.all([source.stop(), asker.stop()]);
 });
 
-test.each(protocols)('$protocol: a frozen machine keeps no others waiting', async ({ tls }) => {
+test('a frozen machine keeps no others waiting', async () => {
   const block = new Uint8Array(1);
   const cid = CID.createV1(rawCode, await sha256.digest(block));
   const { promise: arrived, resolve } = Promise.withResolvers<void>();
@@ -231,22 +213,18 @@ test.each(protocols)('$protocol: a frozen machine keeps no others waiting', asyn
     await openHost(async () => block),
     await openHost(),
   ];
-  for (const host of [living, still]) host.setMembers([{ peerId: asker.peerId, tls }]);
-  asker.setMembers([living, still].map(({ peerId }) => ({ peerId, tls })));
+  for (const host of [living, still]) host.setMembers([{ peerId: asker.peerId }]);
+  asker.setMembers([living, still].map(({ peerId }) => ({ peerId })));
   await asker.dial(living.peerId, living.addresses(), 5000);
   const link = await relayTo(still.addresses()[0] ?? '');
   await asker.dial(still.peerId, [link.address], 5000);
   link.stop();
-  const lost: Promise<unknown>[] = [];
   for (let i = 0; i < 100; i++) {
-    const sent = asker.send(still.peerId, [{ cid, kind: 'have' }]).catch(() => undefined);
-    // Over TLS a send ends when the socket has taken it.
-    if (!tls) lost.push(sent);
+    void asker.send(still.peerId, [{ cid, kind: 'have' }]).catch(() => undefined);
     await nextTurn(); // or they would go out as one
   }
   void asker.send(living.peerId, [{ cid, kind: 'block' }]);
-  const first = await Promise.race([arrived.then(() => 'arrived'), ...lost]);
-  expect(first).toBe('arrived');
+  await expect(arrived).resolves.toBeUndefined();
   link.close();
   await Promise.all([asker, living, still].map((host) => host.stop()));
 });
@@ -298,7 +276,7 @@ test('addresses that appear later are announced once', async () => {
     vi.advanceTimersByTime(60_000);
     fromDhcp.mockRestore();
     expect(moved).toEqual([
-      { peerId: expect.any(String), addresses: [expect.any(String)], tls: true, callers: [] },
+      { peerId: expect.any(String), addresses: [expect.any(String)], callers: [] },
     ]);
     expect(moved[0]?.addresses[0]).toContain('/ip4/10.0.0.5/tcp/');
   } finally {

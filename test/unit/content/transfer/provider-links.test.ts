@@ -78,12 +78,6 @@ test('an on-demand host keeps no link, and nobody keeps one to it unasked', asyn
   expect([world.dialled, links.sources()]).toEqual([['6-1'], ['6-1']]);
 });
 
-test('a link to an older release is closed only by an on-demand host', async () => {
-  const older = pairs(60).map((one) => ({ ...one, callers: undefined }));
-  expect((await afterRound(older)).unneeded).toEqual([]);
-  expect((await afterRound(older, { isOnDemand: true })).unneeded).toHaveLength(120);
-});
-
 test('a host that is listed as a caller dials at once, and keeps the link', async () => {
   const { world, links } = setUp([{ ...at('5', 1), onDemand: true, callers: ['other', 'self'] }]);
   await nextTurn();

@@ -58,10 +58,3 @@ test.each([null, 'the cluster is paused'])(
     expect([await leader.catchUp(), await start('b', following).catchUp()]).toEqual([why, why]);
   },
 );
-
-test.each([
-  [true, 'the leader runs a release before 0.7'],
-  [false, null],
-])('a catch-up with an older leader; one pinset: %s', async (isShared, why) => {
-  expect(await fleet()('b', following, null, isShared).catchUp()).toBe(why);
-});

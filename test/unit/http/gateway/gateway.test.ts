@@ -139,31 +139,22 @@ test('a CAR holds the path, then the blocks of its scope', async () => {
 test.each([
   'application/json',
   'application/json, text/plain, */*',
-  'application/vnd.ipld.other',
-  'application/vnd.ipld.dag-json',
-  'application/vnd.ipfs.ipns-record',
   'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8',
-])('Accept: %s gets a file and a dag-cbor block as they are', async (accept) => {
-  const { root, blocks, pinned, get } = await setUp();
+])('Accept: %s gets a file as it is', async (accept) => {
+  const { root, get } = await setUp();
+  expect((await get(`${root}/site/app.js`, { accept })).body).toBe('run()');
+});
+
+test('a dag-cbor block is served as it is, and not converted', async () => {
+  const { blocks, pinned, get } = await setUp();
   const block = Buffer.from('a1616101', 'hex');
   const cid = `${CID.createV1(0x71, await sha256.digest(block))}`;
   blocks.set(cid, block);
   pinned.add(cid);
-  const { statusCode, headers, rawPayload } = await get(cid, { accept });
+  const { statusCode, headers, rawPayload } = await get(cid);
   expect([statusCode, rawPayload]).toEqual([200, block]);
   expect(headers['content-type']).toBe('application/vnd.ipld.dag-cbor');
-  expect((await get(`${root}/site/app.js`, { accept })).body).toBe('run()');
-  expect((await get(`${cid}?format=dag-json`, { accept })).statusCode).toBe(406);
-});
-
-test('a CAR has the tag and the file name of release 0.2, whatever else Accept names', async () => {
-  const { root, cids, get } = await setUp();
-  const accept = 'application/json, application/vnd.ipld.car; version=2; dups=y';
-  expect((await get(`${root}/page`, { accept })).headers).toMatchObject({
-    'content-type': 'application/vnd.ipld.car; version=1; order=dfs; dups=y',
-    'content-disposition': expect.stringContaining(`filename="${cids.get('page')}.car"`),
-    etag: `W/"/ipfs/${root}/page.car.all.y"`,
-  });
+  expect((await get(`${cid}?format=dag-json`)).statusCode).toBe(406);
 });
 
 test('only pins and the blocks that they were seen to link to are fetched', async () => {

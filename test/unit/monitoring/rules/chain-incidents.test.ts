@@ -42,13 +42,6 @@ test('a dispute names the outside peers, and no incident advises a renewal meanw
   expect(texts.join()).not.toContain('renew');
 });
 
-test('nor is an older release told to renew, if an isolated majority has outvoted it', () => {
-  const beside = (outsidePeers: number): string =>
-    textsOf({ state: 'forked' }, { outsidePeers }, { outsidePeers: 0 }).join();
-  expect(beside(0)).not.toContain('renew');
-  expect(beside(1)).toContain('renew');
-});
-
 test('a missed upgrade is named with its node, its epoch and the time left', () => {
   expect(textsOf(knowing(9640, 99_000), knowing(), knowing(9640, 99_000))).toEqual([
     expect.stringMatching(/^lotus-upgrade w1: Lotus on w1 .* epoch 9640, .* 3 days .* w0 and w2\./),

@@ -25,7 +25,7 @@ const saying = (words: string) => ({ text: expect.stringContaining(words) });
 
 test('the rotation is named until no running member has a daemon on the previous key', () => {
   expect(incidentsOf({ ofKey: ['w1'] })).toMatchObject([saying('network-key rotate')]);
-  expect(incidentsOf({ ofSecret: ['w1'] })).toMatchObject([saying('Upgrade them')]);
+  expect(incidentsOf({ ofSecret: ['w1'] })).toMatchObject([saying('can still read the pinset')]);
   const late = [member('a', ['previous-key']), member('b', [], 'old')];
   const others = [member('c'), { name: 'down', record: null }];
   const rotated = { shutOut: ['w1'] };

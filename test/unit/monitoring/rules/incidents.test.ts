@@ -47,10 +47,10 @@ function incidentsWith(
   const members = names.map((name, at): MemberSituation => {
     const role = name.slice(0, -2) as MemberSituation['role'];
     const well = { state: 'alive', lastSeenMs: 0, canVote: true, draining: false } as const;
-    const plain = { version: '0.3.0', alarms: [], record: null };
+    const plain = { version: '0.7.0', alarms: [], record: null };
     return { name, role, isVoter: at < 3, ...plain, ...well, ...changes[name] };
   });
-  const full = fullStoresAfter(new Map(), { members, replication: more.replication ?? null }, 0);
+  const full = fullStoresAfter(new Map(), { members }, 0);
   return incidentsOf({
     self: 'master-1',
     degradedReason: null,
@@ -181,11 +181,8 @@ test('a daemon that should run is named with its machine, and one that was stopp
     'kubo on worker-1 keeps crashing. It has been down for 3 min. ' +
       'Run `bellwether daemon logs ipfs --node worker-1` to see why.',
   ]);
-  // An older member relays nothing, and a leecher may not ask.
+  // A leecher may not ask.
   const there = 'Run `bellwether daemon logs ipfs` on worker-1 to see why.';
-  expect(textsOf({ 'worker-1': { ...reporting({ daemons }), version: '0.1.0' } })[0]).toContain(
-    there,
-  );
   expect(textsOf({ 'worker-1': reporting({ daemons }) }, { self: 'leecher-1' })[0]).toContain(
     there,
   );
@@ -288,7 +285,7 @@ test('each member that is down is given its own downtime', () => {
   );
 });
 
-test('full stores are an incident, but not on a leecher or where the store is down', () => {
+test('full stores are an incident, but not on a leecher', () => {
   const full = reporting({ figures: { bytes_free: 0 } });
   const remedy =
     'The names stored there give up their day of undo. ' +
@@ -302,9 +299,6 @@ test('full stores are an incident, but not on a leecher or where the store is do
       `No node can take an add or a repair. ${remedy}`,
   ]);
   expect(textsOf({ 'leecher-1': full })).toEqual([]);
-  expect(textsOf({ 'worker-2': full }, { replication: leaderSays(0, 1000, 'store-down') })).toEqual(
-    [expect.stringContaining('its content store is down')],
-  );
 });
 
 test.each(['content-failed', 'block-damaged', 'file-unusable'])(
@@ -473,4 +467,11 @@ test('a cluster of one lacks copies only of pins that have none', () => {
     outlook: outlook({ tooFewNodes: 5, bound: 1, absentNodes: ['m9'] }),
   };
   expect(textsOf({}, restored)).toEqual([expect.stringMatching(/^1 pin has .*Rules name m9/)]);
+});
+
+test('a member of a refused release is named with the way to upgrade, and not as down', () => {
+  expect(textsOf({ 'worker-1': { version: '0.6.0', state: 'failed' } })).toEqual([
+    'worker-1 runs release 0.6.0, and is refused by master-1, which needs 0.7 or later. Either ' +
+      'upgrade node by node to 0.7.0 first, or stop all nodes and upgrade them together.',
+  ]);
 });

@@ -57,7 +57,7 @@ function startCopying(script: Script, view: Partial<EditView> = {}) {
   ): CopyRequest => ({
     stream: 'home',
     request: { cid, blocks, wantedBy: { name: 'home', index: 1 } },
-    holders: { needed: 2, chosen: ['a', 'b'], leaving: [], spares: ['c'], ...holders },
+    holders: { needed: 2, chosen: ['a', 'b'], spares: ['c'], ...holders },
     keepWaiting: () => running.clock.monoMs < limitMs,
   });
   const replicate = (...given: Parameters<typeof gatheringOf>) =>

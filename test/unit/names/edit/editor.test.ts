@@ -24,8 +24,6 @@ const refused = (code: string, text = '') =>
 const statesOf = (node: TestNode) => node.entries().map(([claim]) => Object(claim).cid);
 const batchSizesOf = (node: TestNode) => node.sent('tree.apply').map(({ edits }) => edits.length);
 const catchUpsOf = (node: TestNode) => node.sent('catalog.catchUp').length;
-const holdersOf = (node: TestNode) =>
-  node.entries().map((entry) => entry.find((one) => one.type === 'allocation.set')?.peers.join(''));
 const unchanged = () => ({ root: null, blocks: [], hasLoss: false, refusals: [] });
 
 describe('an acknowledgement', () => {
@@ -459,27 +457,6 @@ describe('an edit follows the allocation of its name', () => {
     node.take([put('x')]);
     expect(askedOf(node)).toBe('ac');
     expect(advanceOf(node)).toMatchObject({ stored: ['a', 'c'] });
-  });
-});
-
-describe('beside a member of release 0.5, the new state is allocated', () => {
-  test.each<[string, Partial<World>, string, string]>([
-    ['to a spare, and still to the holder that has failed', {}, 'b', 'acb'],
-    ['not to a new holder that has failed', { takers: 'ac' }, 'c', 'ab'],
-    ['not to a holder whose successor has it', { takers: 'ac' }, 'b', 'ac'],
-  ])('%s', (_, world, failed, holders) => {
-    const node = startNode({ ...world, isMixed: true });
-    node.answers.prepare = ({ to }) => copyOf(to === failed ? 'failed' : 'pinned');
-    node.take([put('x')]);
-    expect(holdersOf(node)).toEqual([holders]);
-  });
-
-  test('also to a holder that is leaving, while its successor is behind', () => {
-    const copies = { min: 1, max: 2, on: [] };
-    const node = startNode({ isMixed: true, takers: 'ac', record: recordOf('s', 5, { copies }) });
-    node.hold('prepare', () => node.sent('prepare').at(-1)?.to !== 'a');
-    node.take([put('x')]);
-    expect(holdersOf(node)).toEqual(['acb']);
   });
 });
 

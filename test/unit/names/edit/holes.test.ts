@@ -34,7 +34,3 @@ test('the holes end once a holder has a state whole', () => {
   for (const path of ['y', 'z']) edit(path);
   expect(node.sent('prepare').at(-1)?.request).not.toHaveProperty('holes');
 });
-
-test('while a member runs release 0.5, a state has no holes', () => {
-  expect(damagedNode({ isMixed: true }).edit('x')).toMatchObject({ code: 'unavailable' });
-});

@@ -68,7 +68,6 @@ export const viewOf = (more: Partial<EditView> = {}): EditView => ({
   members: () => [...'abc'].map((id) => ({ peerId: id, name: `node-${id}`, role: 'worker' })),
   isReachable: () => true,
   isDraining: () => false,
-  hasFeature: () => true,
   copiesDefault: () => ({ min: 2, max: 2 }),
   isSearchEnabled: () => false,
   wallMs: () => 0,
@@ -81,8 +80,6 @@ const usual = {
   holders: 'ab',
   takers: 'abc',
   unreachable: '',
-  /** Whether a member runs release 0.5. */
-  isMixed: false,
   leader: null as string | null,
   appliedIndex: 10,
   committedIndex: 10,
@@ -163,7 +160,6 @@ export function startNode(given: Partial<World> = {}) {
   const view = viewOf({
     appliedIndex: () => world.appliedIndex,
     leader: () => world.leader,
-    hasFeature: () => !world.isMixed,
     isReachable: (peer) => !world.unreachable.includes(peer),
   });
   const machine = createEditMachine(view);

@@ -17,7 +17,6 @@ function spreadUntil(advancesUntilMs: number) {
     members: () => [{ peerId: 'a', name: 'a', role: 'master' }],
     isReachable: () => true,
     isDraining: () => false,
-    hasFeature: () => true,
     copiesDefault: () => ({ min: 1, max: 1 }),
     query: () => immediately({ record: null, pin: null, drained: [], stopping: null, tags: {} }),
     runtime: {

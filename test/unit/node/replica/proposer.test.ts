@@ -33,7 +33,7 @@ const applied = (index: number): CommandResult => ({
 });
 
 /** A proposer over a queue that the test answers by hand. */
-function setUp(windowMax = 4, stateVersion = 2) {
+function setUp(windowMax = 4) {
   const sent: { ref: number; envelope: Envelope }[] = [];
   const metrics = createMetrics();
   const appliedIndex = { now: 0 };
@@ -43,7 +43,6 @@ function setUp(windowMax = 4, stateVersion = 2) {
     windowMax,
     idleEntriesMax: 1000,
     appliedIndex: () => appliedIndex.now,
-    stateVersion: () => stateVersion,
     clock,
     pinWallMs: () => 77,
     metrics,
@@ -250,8 +249,8 @@ describe('proposer', () => {
 });
 
 describe('adds', () => {
-  async function opened(stateVersion?: number) {
-    const made = setUp(100, stateVersion);
+  async function opened() {
+    const made = setUp(100);
     const first = made.propose();
     await expect.poll(() => made.sent.length).toBe(1);
     made.answer(0, applied(1));
@@ -310,14 +309,6 @@ describe('adds', () => {
     const { add, commands } = await opened();
     for (const cid of cids) void add(cid, null, 'x'.repeat(400_000));
     await expect.poll(() => commands().map(({ type }) => type)).toEqual(['adds', 'batch']);
-  });
-
-  test('share no entry before the state version allows it', async () => {
-    const { add, commands } = await opened(1);
-    for (const cid of cids) void add(cid);
-    await expect
-      .poll(() => commands().map(({ type }) => type))
-      .toEqual(['batch', 'batch', 'batch']);
   });
 
   test('go on without one whose caller is refused', async () => {

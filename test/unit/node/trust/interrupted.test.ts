@@ -104,7 +104,7 @@ test('a join that is killed is complete, or done again by the same token', async
               epochNumber: 0,
               certificate: await certify(master.mesh.peerId, { role: 'master', name: 'm1' }),
               parentEpoch: null,
-              version: '0',
+              version: '0.8.0',
               statusUrl: null,
               addresses: [],
               leader: null,

@@ -6,7 +6,7 @@ import { createFallback } from '../../../../src/operations/update/fallback.ts';
 import { writeState } from '../../../../src/operations/update/state.ts';
 
 function setUpdatingFrom(path: string, from: string | null): Promise<void> {
-  const release = { id: 'a'.repeat(40), version: '0.5.0' };
+  const release = { id: 'a'.repeat(40), version: '0.8.0' };
   const trial = { run: 'r', release, readyMs: 1, settleMs: 1, verdict: null, detail: '' };
   const owner = { pid: 1, started: '' };
   return writeState(path, {
@@ -24,9 +24,16 @@ test('a process has a fallback until its own trial ends', async () => {
   onTestFinished(() => rmSync(path, { recursive: true }));
   const fallback = createFallback(path);
   const answers: (string | null)[] = [];
-  for (const from of ['0.4.0', null, '0.5.0']) {
+  for (const from of ['0.7.0', null, '0.8.0']) {
     await setUpdatingFrom(path, from);
     answers.push(fallback());
   }
-  expect(answers).toEqual(['0.4.0', null, null]);
+  expect(answers).toEqual(['0.7.0', null, null]);
+});
+
+test('a trial that would roll back to a refused release does not begin', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'bellwether-fallback-'));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  await setUpdatingFrom(path, '0.6.0');
+  expect(() => createFallback(path)).toThrow('release 0.6.0; upgrade node by node to 0.7.0 first');
 });

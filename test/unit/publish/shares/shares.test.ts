@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest';
 import { passLimitFence } from '../../../../src/catalog/limit-fences.ts';
 import { sharesMax } from '../../../../src/publish/shares/rules.ts';
 import { type ShareRow, shareRows } from '../../../../src/wire/share.ts';
-import { featuresOf } from '../../features.ts';
 import { useSharedName } from './shared-name.ts';
 
 const setUp = useSharedName();
@@ -84,12 +83,6 @@ describe('a refusal changes nothing', () => {
     await call('PUT', `/v1/pins/${root}`, { expiresInMs: 2 * hourMs });
     expect((await ask(root, '3h')).body.detail).toContain('expires before the share would end');
     expect((await ask(root, '1h')).status).toBe(201);
-  });
-
-  test('a member before release 0.4', async () => {
-    const { ask, agent } = await setUp();
-    Object.assign(agent, { features: featuresOf('0.3.0') });
-    expect((await ask('@family')).body.detail).toContain('release 0.4 or later');
   });
 
   test('too many shares', async () => {

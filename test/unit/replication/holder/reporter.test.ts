@@ -35,18 +35,14 @@ test('of 100 nodes a new leader hears one after the other, and all within a peri
   expect(reportedAfter(100, 10_000)).toBe(20);
 });
 
-test.each([
-  [true, ['missing'], 9],
-  [false, ['held', 'missing'], undefined],
-])('a leader that takes exceptions (%s) gets %j', (byException, cids, through) => {
+test('a report lists only the exceptions', () => {
   const pins = [pinRecord('held', ['me']), pinRecord('missing', ['me'])];
   const holder = startHolder({ pins, held: ['held'] });
-  holder.leader.byException = byException;
   holder.pass(1000);
   holder.set('missing', 'unavailable');
   holder.pass(1000);
-  expect([...holder.leader.listed.keys()]).toEqual(cids);
-  expect(holder.seen.reports.at(-1)?.through).toBe(through);
+  expect([...holder.leader.listed.keys()]).toEqual(['missing']);
+  expect(holder.seen.reports.at(-1)?.through).toBe(9);
 });
 
 test('a node vouches for a newer index only with the last of its exceptions', () => {

@@ -31,7 +31,7 @@ export function startHolder(setting: Setting = {}) {
   const copies = new Map(setting.held?.map((cid) => [cid, pinStatus(cid)]));
   const clock = { monoMs: setting.startMs ?? 0, skippedMs: 0 };
   const node = { leader: 'leader' as string | null, paused: false, members: 3 };
-  const leader = { released: [] as string[], byException: true, listed: new Map<string, string>() };
+  const leader = { released: [] as string[], listed: new Map<string, string>() };
   const seen = {
     reports: [] as Report[],
     fences: [] as number[],
@@ -90,8 +90,8 @@ export function startHolder(setting: Setting = {}) {
       if (report.full) leader.listed.clear();
       for (const { cid, state } of report.pins) leader.listed.set(cid, state);
       for (const cid of report.gone) leader.listed.delete(cid);
-      const { released, byException } = leader;
-      return { leads: true, resend: false, released, summary: null, flapsForMs: 0, byException };
+      const { released } = leader;
+      return { leads: true, resend: false, released, summary: null, flapsForMs: 0 };
     },
   };
   const machine = createHolderMachine(

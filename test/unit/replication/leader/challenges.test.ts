@@ -1,6 +1,5 @@
 /** Random challenges find nodes that do not hold what they vouch for. */
 import { expect, test } from 'vitest';
-import { pinStatus } from '../fake-engine.ts';
 import { cidAt, graceMs, pairs, startLeader } from './test-leader.ts';
 
 const accused = ({ events }: ReturnType<typeof startLeader>) =>
@@ -22,14 +21,6 @@ test('where two copies differ the rotten one is found and the good one stays', (
     { peerId: 'a', state: 'proved' },
     { peerId: 'b', state: 'unknown', cause: 'doubted' },
   ]);
-});
-
-test('a node of release 0.1.0 is challenged too', () => {
-  const leader = startLeader(pairs(20));
-  const listed = pairs(20).map(({ cid }) => pinStatus(cid));
-  Object.assign(leader.node('b'), { says: '0.1.0', listed, isRotten: true });
-  leader.settle();
-  expect(accused(leader)).toContain('b');
 });
 
 test('a copy that keeps failing is recorded once, and replaced after the grace time', () => {

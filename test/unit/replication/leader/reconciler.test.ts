@@ -19,18 +19,14 @@ test.each([{ mayAct: false }, { paused: true }])('a leader with %j changes nothi
   expect(seen.entries).toEqual([]);
 });
 
-test.each([
-  [false, [{ type: 'allocation.set', cid: 'x', isAwaited: true }]],
-  [true, []],
-])('a pause places only a new pin that is awaited; beside an old release: %s', (isOld, entries) => {
+test('a pause places only a new pin that is awaited', () => {
   const pins = [pinRecord('x', []), pinRecord('y', []), pinRecord('z', ['a'])];
-  const { settle, own, settings, seen, ask } = startLeader(pins);
+  const { settle, own, seen, ask } = startLeader(pins);
   own.paused = true;
-  settings.isUpdating = isOld;
   settle();
   ask('copies', { cids: ['x', 'z'], awaited: true });
   settle();
-  expect(seen.entries).toMatchObject(entries);
+  expect(seen.entries).toMatchObject([{ type: 'allocation.set', cid: 'x', isAwaited: true }]);
 });
 
 test('a right to act that ends while the leader plans carries nothing out', () => {
@@ -184,16 +180,7 @@ describe('the counts', () => {
     });
   });
 
-  test('find the copies that a node of release 0.1.0 does not list', () => {
-    const { settle, node } = startLeader(pairs(1500));
-    node('b').says = '0.1.0';
-    node('b').listed = pairs(1499).map(({ cid }) => pinStatus(cid));
-    expect(settle()).toEqual({ short: 1, checking: 0 });
-  });
-});
-
-describe('repair', () => {
-  test.each(['starting', 'rehashing', 'store-down', 'overflow', '0.2.0'] as const)(
+  test.each(['starting', 'rehashing', 'store-down', 'overflow', 'unstated'] as const)(
     'of a node that vouches for nothing (%s) begins after the grace time',
     (says) => {
       const { settle, node, catalog, machine } = startLeader(pairs(300));

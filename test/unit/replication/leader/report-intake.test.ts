@@ -28,9 +28,7 @@ const down = { through: null, state: { type: 'store-down', forMs: 300 } };
 const behind: Claim = { type: 'vouching', through: 7, behindSinceMs: 200 };
 
 test.each<[string, object, Claim | null, object]>([
-  ['release 0.1.0', {}, null, { type: 'listing' }],
-  ['release 0.2.0', { through: 9 }, null, { type: 'vouching', through: 9, behindSinceMs: null }],
-  ['release 0.2.0 without an index', { through: null }, null, { cause: 'unstated', sinceMs: 1000 }],
+  ['a part that is not the last', {}, null, { type: 'listing' }],
   ['a later release', { through: null, state: { type: 'new' } }, null, { cause: 'unstated' }],
   ['a cause and its age', down, null, { cause: 'store-down', sinceMs: 700 }],
   ['a second cause', down, { type: 'none', cause: 'starting', sinceMs: 5 }, { sinceMs: 5 }],

@@ -25,9 +25,8 @@ const pinOf = ({ cid, name, min, max, on, bytes }: PinPut): PinRecord =>
   pinRecord(cid, [], { name, min, max, bytes, ...(on && { on }) });
 
 export class ScriptedNode {
-  /** What it says about its unlisted copies. The last two are the forms of older releases. */
-  says: 'vouching' | 'starting' | 'rehashing' | 'store-down' | 'overflow' | '0.2.0' | '0.1.0' =
-    'vouching';
+  /** What it says about its unlisted copies. */
+  says: 'vouching' | 'starting' | 'rehashing' | 'store-down' | 'overflow' | 'unstated' = 'vouching';
   /** Whether the work that ends its re-hash keeps advancing. */
   advances = false;
   /** It stops vouching for newer entries at this index. */
@@ -122,7 +121,6 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       term: 3,
       mayAct: () => own.mayAct,
       paused: () => own.paused,
-      hasFeature: () => !settings.isUpdating,
       appliedIndex: catalog.appliedIndex,
       members: () => members,
       nameOf: (peer) => peer,
@@ -143,8 +141,7 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
   function claimOf(scripted: ScriptedNode): Pick<Report, 'state' | 'through'> {
     const { says, through: stuck, advances } = scripted;
     const through = stuck ?? catalog.appliedIndex();
-    if (says === '0.1.0') return {};
-    if (says === '0.2.0') return { through: null };
+    if (says === 'unstated') return { through: null };
     const progress = advances && { advancedAgoMs: 0 };
     if (says !== 'vouching') return { through: null, state: { type: says, forMs: 0, ...progress } };
     return { through, state: { type: says, through, appliedIndex: through } };

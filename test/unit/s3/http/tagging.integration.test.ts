@@ -5,11 +5,10 @@ import { expect, test, vi } from 'vitest';
 import { attributesOfEntry } from '../../../../src/content/formats/attributes.ts';
 import { parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { loadEntry, resolvePath } from '../../../../src/content/formats/resolve-path.ts';
-import type { Features } from '../../../../src/node/features.ts';
 import { blockLoader } from '../../../../src/pins/references.ts';
 import { tagsHeaderOfXml } from '../../../../src/s3/http/tagging.ts';
-import { featureRefusal } from '../../../../src/wire/features.ts';
 import { completionOf, xmlTexts } from '../../../e2e/s3-requests.ts';
+import type { TestAgent } from '../../http/test-agent.ts';
 import { useS3Ports } from './port.ts';
 
 const open = await useS3Ports();
@@ -85,13 +84,12 @@ test.each(['b', 'b/'])('a copy to %s takes its tags by their own directive', asy
   }
 });
 
-/** An edit asks for a feature after its API has read the object, and before it takes its turn. */
-function beforeNextEdit(features: Features, run: () => Promise<unknown>): void {
-  const spy = vi.spyOn(features, 'has').mockImplementation(async (feature) => {
-    if (feature !== 'edit-entries') return true;
+/** Runs after an API has read the object, and before its edit takes its turn. */
+function beforeNextEdit({ pinset }: TestAgent, run: () => Promise<unknown>): void {
+  const spy = vi.spyOn(pinset.names, 'edit').mockImplementation(async (...given) => {
     spy.mockRestore();
     expect(await run()).toMatchObject({ ok: true });
-    return true;
+    return pinset.names.edit(...given);
   });
 }
 
@@ -99,7 +97,7 @@ test.each(['PUT', 'DELETE'])('tagging does not fail a %s with If-Match', async (
   const { agent, send } = await open();
   const { etag = '' } = (await send('PUT /home/a')).headers;
   const tag = vi.fn(() => send('PUT /home/a?tagging', { body }));
-  beforeNextEdit(agent.features, tag);
+  beforeNextEdit(agent, tag);
   expect((await send(`${method} /home/a`, { headers: { 'if-match': etag } })).text).toBe('');
   expect(tag).toHaveBeenCalled();
 });
@@ -107,7 +105,7 @@ test.each(['PUT', 'DELETE'])('tagging does not fail a %s with If-Match', async (
 test.each(['a', 'a/'])('a copy of %s onto itself undoes no tagging', async (key) => {
   const { agent, send } = await open();
   await send(`PUT /home/${key}`);
-  beforeNextEdit(agent.features, () => send(`PUT /home/${key}?tagging`, { body }));
+  beforeNextEdit(agent, () => send(`PUT /home/${key}?tagging`, { body }));
   const headers = { 'x-amz-copy-source': `home/${key}`, 'x-amz-metadata-directive': 'REPLACE' };
   expect((await send(`PUT /home/${key}`, { headers })).json.code).toBe('SlowDown');
 });
@@ -117,7 +115,7 @@ test.each(['a', 'a/'])('tagging %s undoes no write that came after its read', as
   async function tagAfter(method: string) {
     await send(`PUT /home/${key}`);
     const headers = { 'x-amz-meta-n': 'new' };
-    beforeNextEdit(agent.features, () => send(`${method} /home/${key}`, { headers }));
+    beforeNextEdit(agent, () => send(`${method} /home/${key}`, { headers }));
     return send(`PUT /home/${key}?tagging`, { body });
   }
   await tagAfter('PUT');
@@ -172,13 +170,4 @@ test('bad tags are refused in XML and in the header, and change nothing', async 
 
 test("a form's tags become a header", () => {
   expect(tagsHeaderOfXml(Buffer.from(xmlOf('b=ü %2B&a')))).toBe('a=&b=%C3%BC+%2B');
-});
-
-test('beside release 0.5, only the tags of folders are refused', async () => {
-  const { agent, send } = await open();
-  using _ = vi.spyOn(agent.features, 'require').mockRejectedValue(featureRefusal('folder-tags'));
-  for (const key of ['a', 'd/'])
-    await send(`PUT /home/${key}`, { headers: { 'x-amz-meta-n': '1' } });
-  expect((await send('PUT /home/a?tagging', { body })).status).toBe(200);
-  expect((await send('PUT /home/d/?tagging', { body })).text).toContain('release 0.6');
 });

@@ -141,7 +141,7 @@ async function rowsFor(url: string, texts: readonly string[]): Promise<unknown[]
       reader: reader as unknown as RowReader,
       packs: { complete: async (page) => page },
       embedder: embedderAt(url),
-      writePack: null,
+      writePack: () => expect.fail('the results of this pin are in the log'),
     },
     {
       cid: 'c',

@@ -124,8 +124,9 @@ export function openName() {
     ...derived,
     self,
     packStore,
-    mayPack: async () => true,
-    mayLayer: async () => state.mayLayer,
+    get mayLayer() {
+      return state.mayLayer;
+    },
     content: { ...content, held: async (cids: string[]) => cids },
     extractor: { extract },
     embedder: {
@@ -151,7 +152,7 @@ export function openName() {
     changedIndex: catalog.changedIndex,
     mustWait: async () => false,
     candidates: () => [self],
-    ask: async () => ({ model: 'm', indexer: indexerVersion, packs: true }),
+    ask: async () => ({ model: 'm', indexer: indexerVersion }),
   });
 
   /** Runs until nothing is left to do, or only embeddings while the embedder is off. */

@@ -49,9 +49,8 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       whyWaiting: async () => (isFull() ? 'full' : null),
       take: async () => (isFull() ? 'refused' : 'granted'),
     },
-    mayPack: async () => false,
-    mayLayer: async () => false,
-    packStore: {},
+    mayLayer: false,
+    packStore: { write: async () => 'pack' },
     isPaused: () => false,
     wallMs: () => 0,
     propose: async ({ commands }: { commands: Written[] }) => ({

@@ -196,7 +196,7 @@ test.each([
   await expectShown(name, cid, next);
 });
 
-test('a version is indexed whole while a member cannot search layers', async () => {
+test('a version is indexed whole if the index takes no layers', async () => {
   const name = await withFirst();
   name.state.mayLayer = false;
   await name.save({ ...first, 'big/7': 'all other' });

@@ -5,7 +5,7 @@ import { indexerVersion } from '../../../../src/search/plan/rows.ts';
 
 test('pins of an earlier release are queued, and the rows that it left behind are removed', async () => {
   const rows = Object.entries({
-    '$bw/pin/new': { indexer: indexerVersion, hasText: true },
+    '$bw/pin/new': { indexer: indexerVersion, hasText: true, isPacked: true },
     '$bw/pin/old': { indexer: 1, hasText: true },
     '$bw/pin/queued': { indexer: 1, hasText: true },
     '$bw/queue/queued': { rebuild: true },
@@ -20,7 +20,7 @@ test('pins of an earlier release are queued, and the rows that it left behind ar
     rows: async (kind: string, ids: string[]) =>
       ids.map((id) => rows.find(({ key }) => key === `$bw/${kind}/${id}`) ?? null),
   };
-  const outdated = createOutdatedPins(reader as unknown as RowReader, false);
+  const outdated = createOutdatedPins(reader as unknown as RowReader);
   const proposed: unknown[] = [];
   // The first proposal is refused.
   while (!outdated.isDone())

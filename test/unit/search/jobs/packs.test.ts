@@ -13,7 +13,12 @@ import {
 } from '../../../../src/search/packs/pack-reader.ts';
 import type { PackStore } from '../../../../src/search/packs/pack-store.ts';
 import { packNameOf } from '../../../../src/search/plan/packs.ts';
-import { indexerVersion, putRow, requestIndexing } from '../../../../src/search/plan/rows.ts';
+import {
+  begunMarker,
+  indexerVersion,
+  putRow,
+  requestIndexing,
+} from '../../../../src/search/plan/rows.ts';
 import { type PackedKind, packedKinds } from '../../../../src/wire/reserved-keys.ts';
 import { createCatalogFile, named } from '../../../search-conformance/fixture.ts';
 import { allocate, cidOf, pin } from '../../catalog/log-writer.ts';
@@ -26,7 +31,6 @@ const verified: KnownCopies = { verified: 1, copies: [] };
 function open(files: number) {
   const { db, catalog, apply, reader, propose, packs } = createCatalogFile();
   const state = {
-    mayPack: true,
     model: 'm',
     term: 1,
     wallMs: 0,
@@ -59,8 +63,7 @@ function open(files: number) {
     ...both,
     self,
     packStore,
-    mayPack: async () => state.mayPack,
-    mayLayer: async () => true,
+    mayLayer: true,
     content: { ls: async () => listing, held: async () => [cid] },
     extractor: {
       extract: async ({ name }: { name: string }) => ({
@@ -101,7 +104,6 @@ function open(files: number) {
       ask: async () => ({
         model: state.model,
         indexer: indexerVersion,
-        packs: state.mayPack,
       }),
     });
   const upkeep = createPackUpkeep({
@@ -201,41 +203,29 @@ test('a result that is smaller than the record of a pin stays in the log', async
   expect([await inLog(), await packPins()]).toEqual([4, []]);
 });
 
-test('results are in the log while a member needs that, and then move without embedding', async () => {
-  const { state, settle, rowsOf, inLog, expectWhole, packPins } = open(400);
-  state.mayPack = false;
-  await settle();
-  expect([await inLog(), await packPins()]).toEqual([1600, []]);
-  const before = await Promise.all(packedKinds.map((kind) => rowsOf(kind)));
-  state.mayPack = true;
+test('results that an earlier release has in the log move into packs without embedding', async () => {
+  const { state, apply, settle, inLog, expectWhole } = open(400);
+  apply([putRow('pin', cid, { ...begunMarker, hasText: true, indexer: 1 })]);
+  let mostInLog = 0;
+  state.onPack = () => void inLog().then((rows) => (mostInLog = Math.max(mostInLog, rows)));
   await settle();
   await expectWhole();
-  expect([await inLog(), state.embedded]).toEqual([0, 400]);
-  expect(await Promise.all(packedKinds.map((kind) => rowsOf(kind, 7)))).toEqual(before);
+  expect([mostInLog, await inLog(), state.embedded]).toEqual([1600, 0, 400]);
 });
 
 test.each([
-  ['an election', 'not-leader', true],
-  ['a full disk', 'disk-full', true],
-  ['a node that may not write packs', 'not-leader', false],
-] as const)(
-  'jobs that are cut off by %s repeat no row and leave no pin',
-  async (_, code, packs) => {
-    const { state, settle, inLog, expectWhole } = open(1000);
-    let stored = 0;
-    state.onPack = () => {
-      if (![2, 8].includes(++stored)) return;
-      if (stored === 2) state.mayPack = packs;
-      throw new AgentError(code, 'it failed');
-    };
-    await settle();
-    await expectWhole();
-    state.mayPack = true;
-    await settle();
-    await expectWhole();
-    expect(await inLog()).toBe(0);
-  },
-);
+  ['an election', 'not-leader'],
+  ['a full disk', 'disk-full'],
+] as const)('jobs that are cut off by %s repeat no row and leave no pin', async (_, code) => {
+  const { state, settle, inLog, expectWhole } = open(1000);
+  let stored = 0;
+  state.onPack = () => {
+    if ([2, 8].includes(++stored)) throw new AgentError(code, 'it failed');
+  };
+  await settle();
+  await expectWhole();
+  expect(await inLog()).toBe(0);
+});
 
 test.each([
   ['m', 1000 + 80],

@@ -22,6 +22,7 @@ import { bytesOf } from '../../../../conformance/content.ts';
 import { embeddedBlocks, keyOf, rowFileIn } from '../../../../e2e/stored-blocks.ts';
 import { needs, withMounts } from '../../../../machine.ts';
 import { type Block, rawBlock } from '../../dag-blocks.ts';
+import { turnRowsIntoFiles } from '../../old-stores.ts';
 import { completeBlock } from '../../stored-pins.ts';
 
 /** A sync fails on the descriptors in `failed`: those that were open when a write was lost. */
@@ -69,9 +70,9 @@ function close(): void {
   storage = null;
 }
 
-function reopen({ writesRows = true, free = 1e12 } = {}): Storage {
+function reopen({ free = 1e12 } = {}): Storage {
   close();
-  storage = openStorage({ diskFree: () => free }, { dir, format: writesRows ? 4 : 2 });
+  storage = openStorage({ diskFree: () => free }, { dir });
   return storage;
 }
 
@@ -119,20 +120,19 @@ test('blocks of up to 16 KiB are rows, and larger ones are files', async () => {
   expect(await copiesIn(reopen(), [...small, large])).toHaveLength(4);
 });
 
-test('files are written until rows are allowed, and both are read and collected', async () => {
+test('small blocks that are files, as of release 0.2.0, are read and collected beside rows', async () => {
   const blocks = blocksFrom(0, 6);
-  const first = reopen({ writesRows: false });
-  await pin(first, blocks.slice(0, 3));
-  expect(folders()).toEqual([]);
-  first.local?.setWritesRows(true);
-  await pin(first, blocks.slice(3));
+  await pin(reopen(), blocks.slice(0, 3));
+  close();
+  turnRowsIntoFiles(dir);
+  await pin(reopen(), blocks.slice(3));
   expect(embeddedBlocks(dir).fileKeys().sort()).toEqual(keysOf(blocks.slice(0, 3)));
-  // An older release fetches a block again that it cannot find.
+  // A release that was installed again has fetched a block that it could not find.
   const twice = present(blocks[4], 'a row');
   const path = embeddedBlocks(dir).pathOf(keyOf(twice.cid));
   fs.mkdirSync(dirname(path), { recursive: true });
   fs.writeFileSync(path, twice.bytes);
-  const second = reopen({ writesRows: false });
+  const second = reopen();
   expect(await copiesIn(second, blocks)).toHaveLength(6);
   for (const { cid } of blocks) await second.table.remove(second.table.find(`${cid}`)?.id ?? 0);
   expect(await collectGarbage(second)).toMatchObject({ blocks: 6 });

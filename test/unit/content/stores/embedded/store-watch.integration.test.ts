@@ -9,6 +9,7 @@ import { entriesOf, pinHere } from '../../../../conformance/content.ts';
 import { rowFileIn } from '../../../../e2e/stored-blocks.ts';
 import { carBytes, fileBlock, isStored, rawBlock } from '../../dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from '../../engine-fixture.ts';
+import { turnRowsIntoFiles } from '../../old-stores.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -76,9 +77,10 @@ test.each([
 ])(
   'the watch notices when %s, and the store works once it is reopened',
   async (_, harm, writesRows) => {
-    const first = await place.openHere('a', { format: writesRows ? 4 : 2 });
+    const first = await place.openHere('a');
     await add(first);
     await first.stop();
+    if (!writesRows) turnRowsIntoFiles(first.dir);
     const { db, local } = openStorage({}, { dir: first.dir });
     const watch = watchStore(db, first.dir, local);
     watch.check();

@@ -4,11 +4,11 @@ import { AbstractStream } from '@libp2p/utils';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
-import { encodeHead } from '../../../../../src/content/transfer/legacy/block-sender.ts';
 import { createAddressPolicy } from '../../../../../src/content/transfer/network/addresses.ts';
 import { startBitswapClient } from '../../../../../src/content/transfer/network/bitswap-client.ts';
 import { createProviders } from '../../../../../src/content/transfer/network/providers.ts';
 import { silentLogger } from '../../../../../src/mesh/pnet/silent-logger.ts';
+import { blockMessage } from './block-message.ts';
 
 const block = Buffer.from('the block');
 const cid = CID.createV1(0x55, await sha256.digest(block));
@@ -52,7 +52,7 @@ function setUp() {
     const stream = new QuietStream();
     const prefix = Uint8Array.of(1, 0x55, 0x12, 32);
     const reading = endsEarly ? null : onStream(stream, connection);
-    for (const data of blocks) stream.onData(Buffer.concat([encodeHead({ prefix, data }), data]));
+    for (const data of blocks) stream.onData(blockMessage({ prefix, data }));
     stream.onRemoteCloseWrite();
     await (reading ?? onStream(stream, connection));
     return stream.status;

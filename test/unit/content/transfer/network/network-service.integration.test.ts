@@ -15,11 +15,8 @@ import { createLibp2p } from 'libp2p';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import {
-  bitswapProtocol,
-  encodeHead,
-} from '../../../../../src/content/transfer/legacy/block-sender.ts';
 import { createNetworkService } from '../../../../../src/content/transfer/network/network-service.ts';
+import { bitswapProtocol, blockMessage } from './block-message.ts';
 
 const block = Buffer.from('the block');
 const root = `${CID.createV1(0x55, await sha256.digest(block))}`;
@@ -74,9 +71,7 @@ async function bitswapProvider(onWant: (connection: Connection) => Promise<void>
 
 async function sendBlock(connection: Connection, data: Uint8Array): Promise<void> {
   const stream = await connection.newStream(bitswapProtocol);
-  stream.send(
-    Buffer.concat([encodeHead({ prefix: Uint8Array.of(1, 0x55, 0x12, 32), data }), data]),
-  );
+  stream.send(blockMessage({ prefix: Uint8Array.of(1, 0x55, 0x12, 32), data }));
   await stream.close();
 }
 

@@ -11,7 +11,7 @@ import {
 } from '../../../../../src/content/transfer/tls/frames.ts';
 import { bytesOf, entriesOf, readAll } from '../../../../conformance/content.ts';
 import { rawBlock } from '../../dag-blocks.ts';
-import { createEnginePlace, type EngineFixture, meet, type Open } from '../../engine-fixture.ts';
+import { createEnginePlace, type EngineFixture, type Open } from '../../engine-fixture.ts';
 import { frame, scriptedPeer } from './scripted-peer.ts';
 
 let place: EngineFixture;
@@ -108,24 +108,4 @@ test.each([
   await greeted.promise;
   expect((await cat(reader, cid)).equals(content)).toBe(true);
   await closed;
-});
-
-test('TLS and bitswap share the port, and blocks flow both ways over each', async () => {
-  const middle = await place.openHere('middle');
-  const newer = await place.openHere('newer');
-  const older = await place.openHere('older', { listen: [] });
-  const ofOlder = { ...older.engine.provider(), tls: undefined };
-  meet(middle, newer);
-  middle.engine.setProviders([newer.engine.provider(), ofOlder]);
-  older.engine.setProviders([{ ...middle.engine.provider(), tls: undefined }]);
-  const flows = [
-    [middle, older],
-    [older, middle],
-    [middle, newer],
-    [newer, middle],
-  ] as const;
-  for (const [seed, [from, to]] of flows.entries()) {
-    const bytes = bytesOf(seed, 1_500_000);
-    expect((await cat(to, await add(from, bytes))).equals(bytes)).toBe(true);
-  }
 });

@@ -5,7 +5,6 @@ import { identity } from 'multiformats/hashes/identity';
 import { afterEach, expect, test, vi } from 'vitest';
 import { createCompressor } from '../../../../../src/http/gateway/compression.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
-import { featuresOf } from '../../../features.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
 const gatewayOf = useGateways();
@@ -181,13 +180,6 @@ test('without listings a site gives only its files, at no address more', async (
   const paths = ['/', '/files/unlinked.txt', '/files/', '/blog'];
   const answers = await Promise.all(paths.map((path) => answerTo(path)));
   expect(answers).toEqual(['200 home', '200 unlinked', '404 lost', '200 blog']);
-});
-
-test('listings stay on beside a member of release 0.3', async () => {
-  const { root, agent, call } = await setUp(pages);
-  Object.assign(agent, { features: featuresOf('0.3.0') });
-  const { status, body } = await call('PUT', '/v1/names/site', { cid: root, listing: false });
-  expect([status, body.detail]).toEqual([409, expect.stringContaining('release 0.4 or later')]);
 });
 
 const hour = { previousFilesMs: 3_600_000 };

@@ -1,21 +1,22 @@
-/** Release 0.3.0 itself encodes a file of 2 GiB, and this build reads and adds all of it. */
+/** All of the file of 2 GiB that release 0.3.0 has encoded is read, and added again. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { writeSparse } from '../daemons/encoder-oracle.ts';
 import { partOf } from '../unit/content/formats/large-files.ts';
-import { size, useMalformedCluster } from './malformed-cluster.ts';
+import { first, openRecording, malformedBytes as size } from './recorded-clusters.ts';
 
-const { folder, old, run, clientOf } = await useMalformedCluster(async (path) => {
-  mkdirSync(join(path, 'old'), { recursive: true });
-  writeSparse(join(path, 'old/disk.img'), size);
-  writeFileSync(join(path, 'notes.txt'), 'two disks');
-  return [path];
+const { cluster, facts, run, clientOf } = await openRecording('stopped-cluster-1');
+
+beforeAll(async () => {
+  cluster.startAll();
+  await cluster.leader();
 });
+afterAll(cluster.stop);
 
 test('the whole file is read under its old CID', async () => {
-  const answer = await clientOf('master-1').getContent({ cid: old.file });
+  const answer = await clientOf(first).getContent({ cid: facts.malformed.file });
   const read = { bytes: 0, sum: 0 };
   for await (const chunk of answer.body ?? []) {
     read.bytes += chunk.length;
@@ -27,9 +28,13 @@ test('the whole file is read under its old CID', async () => {
 });
 
 test('add and sync give the CIDs that reencode gives', async () => {
+  const folder = join(cluster.dir, 'images');
+  mkdirSync(join(folder, 'old'), { recursive: true });
+  writeSparse(join(folder, 'old/disk.img'), size);
+  writeFileSync(join(folder, 'notes.txt'), 'two disks');
   expect((await run('pin', 'reencode')).pins).toHaveLength(2);
   const { cid } = await run('pin', 'status', 'disk.img');
   expect(await run('add', join(folder, 'old/disk.img'), '--no-index')).toMatchObject({ cid });
-  const current = await clientOf('master-1').getName({ name: 'images' });
+  const current = await clientOf(first).getName({ name: 'images' });
   expect(await run('sync', folder, 'images')).toMatchObject({ cid: current.cid, bytesSent: 0 });
 });

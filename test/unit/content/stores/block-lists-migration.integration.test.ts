@@ -1,7 +1,8 @@
-/** A block whose link claims that nothing lies below it may still have links. */
+/** Stores of releases up to 0.4.0, whose links are missing or incomplete. */
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
+import { CID } from 'multiformats/cid';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { blockKey } from '../../../../src/content/formats/cid-text.ts';
 import { contradictions } from '../../../../src/content/stores/content-schema.ts';
@@ -9,6 +10,7 @@ import { findDefect } from '../../../../src/system/sqlite-defect.ts';
 import { embeddedBlocks } from '../../../e2e/stored-blocks.ts';
 import { type Block, carBytes, flatFolderBlock, isStored, rawBlock } from '../dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from '../engine-fixture.ts';
+import { turnLinksIntoLists } from '../old-stores.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -74,10 +76,11 @@ describe.each([
   }
 
   test('keeps it when the block lists are converted', async () => {
-    const old = await place.openHere('a', { format: 3 });
+    const old = await place.openHere('a');
     await add(old, [first, inner, hidden]);
     await old.stop();
-    const node = await place.openHere('a', { format: 3 });
+    turnLinksIntoLists(old.dir);
+    const node = await place.openHere('a');
     await node.engine.collectGarbage();
     await add(node, blocks);
     await node.engine.unpin(`${first.cid}`);
@@ -85,10 +88,9 @@ describe.each([
     expect(node.damage).toEqual([]);
   });
 
-  test('gets the link that release 0.4.0 left out, even during a verification', async () => {
+  test('gets the link that release 0.4.0 left out', async () => {
     await convertedBadly(false);
     const node = await place.openHere('a');
-    await node.engine.verify(`${second.cid}`);
     await expectWhole(node);
     expect(node.damage).toEqual([]);
   });
@@ -102,7 +104,6 @@ describe.each([
       meet(node, source);
     }
     await expectWhole(node);
-    expect(node.damage).toMatchObject([{ detail: expect.stringContaining('lost in the upgrade') }]);
   });
 });
 
@@ -119,7 +120,23 @@ test.each([
   embeddedBlocks(first.dir).overwrite(leaf.cid, 'rot!');
   const node = await place.openHere('a');
   await node.engine.collectGarbage();
-  expect(node.damage).toHaveLength(reads);
+  await expect.poll(() => node.damage).toHaveLength(reads);
   using db = new DatabaseSync(tableOf(node), { readOnly: true });
   expect(db.prepare('SELECT block FROM holds WHERE holder < -1e9').all()).toEqual([{ block: -1 }]);
+});
+
+test('a raw block, and a pin of a codec that is no longer accepted, stay pinned', async () => {
+  const [small, inner] = [rawBlock('small'), rawBlock('inner')];
+  const odd = flatFolderBlock({ inner });
+  const oddCid = `${CID.createV1(0x78, odd.cid.multihash)}`;
+  const old = await place.openHere('a');
+  await add(old, [small]);
+  await add(old, [odd, inner]);
+  await old.stop();
+  turnLinksIntoLists(old.dir, `UPDATE pins SET cid = '${oddCid}' WHERE cid = '${odd.cid}'`);
+  const node = await place.openHere('a');
+  expect(await node.engine.pins()).toMatchObject([{ state: 'pinned' }, { state: 'pinned' }]);
+  expect(await node.engine.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
+  expect(await node.engine.verify(`${small.cid}`)).toMatchObject({ blocks: 1 });
+  expect(findDefect({ path: tableOf(node), contradictions })).toBeNull();
 });
