@@ -101,7 +101,7 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
     clock,
     credentials,
     onRefused,
-    versionOf: (peer) => directory.versionOf(peer),
+    refusedVersionOf: (peer) => directory.refusedVersionOf(peer),
     isMember: (peer) => countsAsMember(peer, directory.configuration().members, folder.node()),
   }).catch((cause: unknown) => {
     const why = `is not signed by a key in ${authorityFile}: ${errorText(cause)}`;

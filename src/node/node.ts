@@ -187,6 +187,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       clock,
       metrics: deps.metrics,
       mesh: who.mesh,
+      isTooOld: (peer) => who.directory.refusedVersionOf(peer) !== null,
       stores,
       member,
       pinWallMs: () => entryWallMs(clock, who.directory),

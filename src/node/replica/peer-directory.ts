@@ -8,6 +8,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Configuration } from '../../consensus/api.ts';
 import type { Provider } from '../../content/api.ts';
 import type { MeshPeer } from '../../mesh/api.ts';
+import { isTooOld } from '../../wire/features.ts';
 import type { MemberGossip } from '../../wire/gossip.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Hello } from '../../wire/node-message.ts';
@@ -52,8 +53,8 @@ export interface Directory {
   /** The member record, or the certificate from a non-member's hello. */
   certificateOf(peer: PeerId): Certificate | null;
   infoOf(peer: PeerId): NodeInfo;
-  /** The same as `infoOf(peer).version`, for every frame. */
-  versionOf(peer: PeerId): string | null;
+  /** The peer's version if that is too old for a member, and else null. Cheap, for every frame. */
+  refusedVersionOf(peer: PeerId): string | null;
   nameOf(peer: PeerId): string;
   byName(name: string): Certificate | null;
   /** The members, this node included. Before there is a configuration, all known peers. */
@@ -79,6 +80,7 @@ interface Mutable {
 
 export function createDirectory(self: PeerId, own: () => Certificate): Directory {
   const nodes = new Map<PeerId, Mutable>();
+  const refusedVersions = new Map<PeerId, string>();
   const listeners: (() => void)[] = [];
   let configuration: Configuration = { members: [], voters: [], outgoing: null };
   /** The highest rank first. */
@@ -108,10 +110,18 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
     return fresh;
   }
 
+  function setVersion(peer: PeerId, version: string): void {
+    node(peer).version = version;
+    if (isTooOld(version)) refusedVersions.set(peer, version);
+    else refusedVersions.delete(peer);
+  }
+
   function dropNonMembers(): void {
     const nonMembers = [...nodes.keys()].filter((peer) => !members.has(peer));
-    for (const peer of nonMembers.slice(0, nonMembers.length - nonMembersMax + 1))
+    for (const peer of nonMembers.slice(0, nonMembers.length - nonMembersMax + 1)) {
       nodes.delete(peer);
+      refusedVersions.delete(peer);
+    }
   }
 
   const certificateOf = (peer: PeerId): Certificate | null =>
@@ -131,7 +141,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       entry.hello = certificate;
       if (hello.addresses.length > 0) entry.addresses = hello.addresses;
       entry.statusUrl = hello.statusUrl;
-      entry.version = hello.version;
+      setVersion(peer, hello.version);
       entry.fallback = hello.fallback ?? null;
       entry.heardMs = nowMs;
       changed();
@@ -154,7 +164,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       if (record.addresses.length > 0) entry.addresses = record.addresses;
       entry.statusUrl = record.statusUrl;
       entry.content = record.content;
-      if (typeof version === 'string') entry.version = version.slice(0, 64);
+      if (typeof version === 'string') setVersion(peer, version.slice(0, 64));
       entry.fallback = typeof fallback === 'string' ? fallback.slice(0, 64) : null;
       entry.release = typeof release === 'string' ? release.slice(0, 64) : null;
       if (typeof incarnation === 'number') entry.incarnation = incarnation;
@@ -188,7 +198,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
         heardMs: entry?.heardMs ?? null,
       };
     },
-    versionOf: (peer) => nodes.get(peer)?.version ?? null,
+    refusedVersionOf: (peer) => refusedVersions.get(peer) ?? null,
     nameOf: (peer) => certificateOf(peer)?.name ?? peer,
     byName: (name) => configuration.members.find((member) => member.name === name) ?? null,
     meshPeers: () => {

@@ -60,6 +60,8 @@ export interface ReplicaDeps {
   /** The state version of the cluster's configuration. */
   readonly metrics: AgentMetrics;
   readonly mesh: Mesh;
+  /** Such a member gets no message, or it would go on following this node's log. */
+  readonly isTooOld: (peer: PeerId) => boolean;
   readonly stores: Stores;
   readonly member: MemberFile;
   readonly certificate: Certificate;
@@ -193,7 +195,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     clock,
     storage,
     metrics,
-    send: (to, frame, lane) => mesh.send(to, frame, lane),
+    send: (to, frame, lane) => !deps.isTooOld(to) && mesh.send(to, frame, lane),
     onConsensusEvent: deps.onConsensusEvent,
     onOutcome: (ref, outcome) =>
       ref % 2 === 0

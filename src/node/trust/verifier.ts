@@ -68,8 +68,8 @@ export interface VerifierDeps {
   readonly credentials: Credentials;
   /** Whether the peer is a member, according to this node's copy of the log. */
   readonly isMember: (peer: PeerId) => boolean;
-  /** The version that the peer has last reported; null if none. */
-  readonly versionOf: (peer: PeerId) => string | null;
+  /** The version that the peer has last reported, if that is too old. */
+  readonly refusedVersionOf: (peer: PeerId) => string | null;
   /** Called for every refusal. `event-throttle.ts` decides which of them become events. */
   readonly onRefused: (refusal: LastRefusal) => void;
 }
@@ -136,7 +136,7 @@ export async function openVerifier(deps: VerifierDeps): Promise<Verifier> {
     judge: (peer) => {
       const verdict = judge.judge(peer);
       if (verdict.certificate === null) return verdict;
-      const refusal = refusalOfRelease(verdict.certificate.name, deps.versionOf(peer));
+      const refusal = refusalOfRelease(verdict.certificate.name, deps.refusedVersionOf(peer));
       return refusal === null ? verdict : { certificate: null, refusal };
     },
     setIssued,

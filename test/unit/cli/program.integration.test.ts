@@ -90,6 +90,7 @@ const page = {
     { name: 'master-1', role: 'master', state: 'alive', statusUrl: null, zone: 'z', lastSeenMs: 3 },
     { name: 'evil\u001b[2J', role: 'worker', state: 'failed', zone: 'z', lastSeenMs: 90_000 },
   ],
+  incidents: [],
   log: { commitIndex: 9, appliedIndex: 9 },
   replication: {
     pins: 4,

@@ -38,7 +38,7 @@ export async function trustOf(
   const { wallMs = () => issuedMs, refusals = [], role = 'worker', unsignedUntil } = options;
   const { isMember = () => true } = options;
   return openVerifier({
-    versionOf: () => null,
+    refusedVersionOf: () => null,
     self,
     clock: { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs },
     credentials: {

@@ -99,7 +99,7 @@ test('stopped before its log has brought the new authority, it starts again', as
   const credentials = await readCredentials(dir);
   if (credentials === null) throw new Error('the folder holds no papers');
   const trust = await openVerifier({
-    versionOf: () => null,
+    refusedVersionOf: () => null,
     self: 'w3',
     clock,
     credentials,

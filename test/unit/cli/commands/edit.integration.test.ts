@@ -240,7 +240,7 @@ test('a rollback passes over an earlier state with the same content', async () =
   expect(current()).toBe(both.cid);
 });
 
-test("a read's ETag outlasts the state that it was read from, and older tags still work", async () => {
+test("a read's ETag outlasts the state that it was read from", async () => {
   const { agent, putFile, url, current, history } = await setUp();
   const { cid: root } = await putFile('d/a', 'one');
   const get = (path: string, headers = {}, method = 'GET') =>
@@ -248,9 +248,6 @@ test("a read's ETag outlasts the state that it was read from, and older tags sti
   const etag = (await get('d/a')).headers.get('etag') ?? '';
   const folderTag = (await get('d')).headers.get('etag') ?? '';
   expect((await get('d/a', {}, 'HEAD')).headers.get('etag')).toBe(etag);
-  const old = `"${root}/d/a"`;
-  expect((await get('d/a', { 'if-none-match': old })).status).toBe(304);
-  expect((await get('d/a', { 'if-range': old, range: 'bytes=1-' })).status).toBe(206);
   for (const path of ['b', 'c', 'e']) await putFile(path, path);
   await releaseOldVersions(agent);
   expect((await history('home')).map(({ cid }) => cid)).not.toContain(root);

@@ -53,8 +53,11 @@ test.each([
   expect([error.code, error.members.currentVersion, proposed.length]).toEqual([code, version, 1]);
 });
 
-test('endless conflicts end with overloaded', async () => {
+test('endless conflicts get pauses from the fourth on, and end with overloaded', async () => {
   const { proposed, result } = run([outdated]);
+  // A pause needs a timer, which none of these turns of the promise queue can run.
+  for (let turn = 0; turn < 1000; turn++) await null;
+  expect(proposed).toHaveLength(4);
   const message = expect.stringContaining('name site');
   await expect(result).rejects.toMatchObject({ code: 'overloaded', message });
   expect(proposed).toHaveLength(20);

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { attributesOfEntry } from '../../../../src/content/formats/attributes.ts';
 import { parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { loadEntry, resolvePath } from '../../../../src/content/formats/resolve-path.ts';
+import { currentCallerCheck } from '../../../../src/node/access/caller-check.ts';
 import { blockLoader } from '../../../../src/pins/references.ts';
 import { tagsHeaderOfXml } from '../../../../src/s3/http/tagging.ts';
 import { completionOf, xmlTexts } from '../../../e2e/s3-requests.ts';
@@ -84,12 +85,15 @@ test.each(['b', 'b/'])('a copy to %s takes its tags by their own directive', asy
   }
 });
 
-/** Runs after an API has read the object, and before its edit takes its turn. */
-function beforeNextEdit({ pinset }: TestAgent, run: () => Promise<unknown>): void {
-  const spy = vi.spyOn(pinset.names, 'edit').mockImplementation(async (...given) => {
-    spy.mockRestore();
-    expect(await run()).toMatchObject({ ok: true });
-    return pinset.names.edit(...given);
+/** An edit checks its caller after its API has read the object, and before it takes its turn. */
+function beforeNextEdit({ access: { tokens } }: TestAgent, run: () => Promise<unknown>): void {
+  const { callerOfKey } = tokens;
+  const spy = vi.spyOn(tokens, 'callerOfKey').mockImplementation(async (...given) => {
+    if (currentCallerCheck() !== null) {
+      spy.mockRestore();
+      expect(await run()).toMatchObject({ ok: true });
+    }
+    return callerOfKey(...given);
   });
 }
 
