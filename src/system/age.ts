@@ -71,6 +71,17 @@ export function openChunk(
 const payloadKeyOf = (fileKey: Uint8Array, nonce: Uint8Array): KeyObject =>
   createSecretKey(Buffer.from(hkdfSync('sha256', fileKey, nonce, 'payload', 32)));
 
+interface EncrypterInside {
+  readonly recipients?: readonly Recipient[];
+}
+
+/** The library parses a public key, but exports no class for the result. */
+function recipientOf(publicKey: string): Recipient {
+  const parser = new Encrypter();
+  parser.addRecipient(publicKey);
+  return present((parser as unknown as EncrypterInside).recipients?.[0], 'the parsed recipient');
+}
+
 export interface Encryptor {
   write(plain: Uint8Array): void;
   end(): void;
@@ -83,12 +94,12 @@ export async function createEncryptor(
 ): Promise<Encryptor> {
   const fileKeys: Uint8Array[] = [];
   const encrypter = new Encrypter();
-  encrypter.addRecipient(recipient);
-  // This recipient adds nothing to the header, and only learns the file key.
+  const reader = typeof recipient === 'string' ? recipientOf(recipient) : recipient;
+  // A second recipient can't learn the file key: the library would take it for a post-quantum one.
   encrypter.addRecipient({
     wrapFileKey: (fileKey) => {
       fileKeys.push(fileKey);
-      return [];
+      return reader.wrapFileKey(fileKey);
     },
   });
   const head = (await encrypter.encrypt('')).subarray(0, -tagBytes);
