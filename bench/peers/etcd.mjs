@@ -1,4 +1,4 @@
-// Three etcd voters on this machine (Debian package etcd-server), each a process of its own with a
+// Three etcd voters on this machine (bench/peers/etcd pins them), each a process of its own with a
 // fresh data folder, written to over their JSON gateway. Defaults: heartbeat 100 ms, election 1000.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
