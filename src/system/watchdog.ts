@@ -14,18 +14,6 @@ const silenceMsMax: Ms = 40_000;
 const periodMs: Ms = 5000;
 const notifyMsMax: Ms = 10_000;
 
-/** An older `systemd-notify` may exit before systemd has read its message, which is then lost. */
-const systemdVersionMin = 246;
-
-/** Why the watchdog stays off on this machine, or null. */
-export async function watchdogObstacle(): Promise<string | null> {
-  const { stdout } = await tryRun('systemd-notify', ['--version'], { timeoutMs: notifyMsMax });
-  const version = /^systemd (\d+)/.exec(stdout)?.[1];
-  if (version === undefined) return 'systemd-notify was not found, or does not run';
-  if (Number(version) >= systemdVersionMin) return null;
-  return `it needs systemd ${systemdVersionMin}, and this is ${version}`;
-}
-
 /** Returns the function that disarms it. Without the variable, it does nothing. */
 export function startWatchdog(env: NodeJS.ProcessEnv): () => Promise<void> {
   const socket = env[watchdogVariable];
@@ -36,14 +24,10 @@ export function startWatchdog(env: NodeJS.ProcessEnv): () => Promise<void> {
       env: { NOTIFY_SOCKET: socket },
       timeoutMs: notifyMsMax,
     });
-  let isUsable = false;
   const loop = createReconcileLoop({
     name: 'feed-watchdog',
     periodMs,
     run: async () => {
-      // On a busy machine, the first look may run out of time.
-      isUsable ||= (await watchdogObstacle()) === null;
-      if (!isUsable) return;
       const { failure } = await arm(silenceMsMax);
       if (failure !== null) throw new AgentError('unavailable', `systemd-notify: ${failure}`);
     },

@@ -3,7 +3,6 @@
  * changes nothing, and gives a remedy for each problem.
  */
 
-import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import type { Daemon } from '../../client/index.ts';
@@ -19,9 +18,9 @@ import { isLaunchedByAgent } from '../../daemons/process.ts';
 import { diskSpaceOf, fileSystemTypeOf } from '../../system/disk-space.ts';
 import { interfacesFault, netlinkRemedy } from '../../system/network-interfaces.ts';
 import { runExecutable } from '../../system/run.ts';
-import { watchdogObstacle } from '../../system/watchdog.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
+import { lostPrograms } from './services.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;
@@ -181,12 +180,10 @@ export function fileSystemFindings(folder: string, type: number): Finding[] {
   return [problem('file system', detail, 'set data to a folder on a local disk')];
 }
 
-async function watchdogFindings(): Promise<Finding[]> {
-  const obstacle = existsSync('/run/systemd/system') ? await watchdogObstacle() : null;
-  if (obstacle === null) return [];
-  const remedy = 'systemd will not restart an agent that hangs, so watch /livez from outside';
-  return [{ state: 'missing', what: 'watchdog', detail: obstacle, remedy }];
-}
+const serviceFindings = (env: Io['env']): Finding[] =>
+  lostPrograms(env).map(({ file, program, remedy }) =>
+    problem('service', `${file} can't start, because ${program} is gone`, remedy),
+  );
 
 export async function checkMachine(options: {
   readonly env: Io['env'];
@@ -207,7 +204,7 @@ export async function checkMachine(options: {
     freeSpaceFinding(folder),
     ...fileSystemFindings(folder, fileSystemType),
     ...(interfaces === null ? [] : [problem('network interfaces', interfaces, netlinkRemedy)]),
-    ...(await watchdogFindings()),
+    ...serviceFindings(env),
     ...daemonTypes.map((type) => programFinding(type, env, daemons)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);
