@@ -1,4 +1,4 @@
-/** Native binaries after an update from a release that packed them, and after damage on disk. */
+/** Native binaries after an update, and after damage on disk. */
 import { appendFileSync, globSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -12,9 +12,9 @@ import {
 } from './native-library.ts';
 import { configure, packRelease, runningOn, update } from './releases.ts';
 
-test("release 0.2.0 updates itself to this one, which takes 0.2.0's library without a registry", async () => {
+test('an update from the last release takes its library, without a registry', async () => {
   const registry = await serveRegistry(null);
-  const released = programOfCommit(releasedCommits['0.2.0']);
+  const released = programOfCommit(releasedCommits['0.7.0']);
   const { cluster, add, finds } = await createEmbeddingAgent(registry.url, {
     programOf: () => released,
   });
