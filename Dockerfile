@@ -3,27 +3,25 @@
 ARG BUILD_IMAGE=node:26-bookworm-slim
 ARG BASE_IMAGE=debian:bookworm-slim
 
-# Bundles the program. It installs packages only if the checkout has none.
+# Bundles the program. It installs packages only if the checkout has none for this platform.
 FROM ${BUILD_IMAGE} AS build
 LABEL bellwether.testbed.build=yes
 WORKDIR /src
 COPY . .
-# Discard packages that were installed for another platform.
-RUN node_modules/.bin/node -e 0 2>/dev/null || rm -rf node_modules dist
 # Slim base images have no root certificates, and kubo needs them, so Node's own are written out.
 # They also lack libatomic, which Node needs, so it is copied from this image.
 # The chmod makes the files readable for the agent's user even if the checkout has a strict umask.
-RUN export PATH="$PWD/node_modules/.bin:$PATH" && node scripts/setup.mjs --build \
+RUN node scripts/setup.mjs --build \
   && node -p 'tls.rootCertificates.join("\n")' >ca-certificates.crt \
-  && mkdir lib && cp -L "$(ldd node_modules/node/bin/node | awk '/libatomic/ { print $3 }')" lib \
-  && chmod -R a+rX lib dist config node_modules/node/bin scripts/healthcheck.mjs
+  && mkdir lib && cp -L "$(ldd /usr/local/bin/node | awk '/libatomic/ { print $3 }')" lib \
+  && chmod -R a+rX lib dist config scripts/healthcheck.mjs
 
 FROM ${BASE_IMAGE} AS agent
 RUN groupadd --gid 10001 bellwether \
   && useradd --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin bellwether \
   && install -d -o bellwether -g bellwether -m 0700 /data /keys \
   && ln -s /opt/bellwether/dist/bellwether.mjs /usr/local/bin/bellwether
-COPY --from=build /src/node_modules/node/bin/node /usr/local/bin/node
+COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /src/lib/libatomic.so.1 /usr/lib/
 COPY --from=build /src/dist /opt/bellwether/dist
 COPY --from=build /src/config /opt/bellwether/config

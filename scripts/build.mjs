@@ -89,8 +89,6 @@ const oneLanguage = {
     })),
 };
 
-const entryFiles = /src\/(cli\/main|cli\/node-version)\.ts$/;
-
 /**
  * Importing a module of Node's own reads each of its exports, and some are made when they are read
  * (http's WebSocket loads all of undici): a tenth of a second for each start. Here only what is used
@@ -99,19 +97,10 @@ const entryFiles = /src\/(cli\/main|cli\/node-version)\.ts$/;
 const builtinsAsUsed = {
   name: 'builtins-as-used',
   setup(b) {
-    b.onResolve({ filter: /^node:/ }, ({ path, kind, importer }) =>
-      kind === 'import-statement'
-        ? {
-            path,
-            namespace: 'builtin',
-            suffix: entryFiles.test(importer) ? '?entry' : '',
-            sideEffects: false,
-          }
-        : null,
+    b.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
+      kind === 'import-statement' ? { path, namespace: 'builtin', sideEffects: false } : null,
     );
-    b.onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path, suffix }) => {
-      // The entry also runs on Nodes that lack getBuiltinModule.
-      const load = suffix ? 'bundleRequire(import.meta.url)' : 'process.getBuiltinModule';
+    b.onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path }) => {
       const names = Object.keys(process.getBuiltinModule(path)).filter(
         (name) => name !== 'default',
       );
@@ -119,7 +108,7 @@ const builtinsAsUsed = {
         (name) => `export const ${name} = /* @__PURE__ */ (() => own.${name})();`,
       );
       return {
-        contents: `const own = /* @__PURE__ */ ${load}('${path}');
+        contents: `const own = /* @__PURE__ */ process.getBuiltinModule('${path}');
           export default own;
           ${lines.join('\n')}`,
       };

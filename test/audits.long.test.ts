@@ -80,20 +80,21 @@ test.each([
 });
 
 const build = {
-  'package.json': { optionalDependencies: { node: '^24.9.0' } },
-  'package-lock.json': { packages: { 'node_modules/node': { version: '24.10.0' } } },
-  'dist/node-version.mjs': 'export const runsOn = (version) => !/^(22|24.8)/.test(version);',
+  'package.json': { engines: { node: '>=24.9.0' } },
+  'dist/node-version.mjs':
+    "export const nodeRefusal = (version) => (/^(22|24.8)/.test(version) ? 'too old' : null);",
 };
+const versions = ['25.1.0', '25.0.0', '24.10.0', '24.9.0', '24.8.0', '22.1.0', '22.0.0'];
 const indexWith = (...fixes: string[]) =>
-  ['26.1.0', '26.0.0', '24.11.0', '24.10.0', '24.9.0', '24.8.0', '22.1.0', '22.0.0'].map(
-    (version) => ({ version: `v${version}`, security: fixes.includes(version) }),
-  );
+  [process.versions.node, ...versions].map((version) => ({
+    version: `v${version}`,
+    security: fixes.includes(version),
+  }));
 
 test.each([
   ['22.1.0', []],
   ['24.10.0', ['package.json', 'src/cli/node-version.ts']],
-  ['24.11.0', ['package-lock.json', 'package.json', 'src/cli/node-version.ts']],
-  ['26.1.0', ['src/cli/node-version.ts']],
+  ['25.1.0', ['src/cli/node-version.ts']],
 ])('the security release %s of Node concerns %j', async (fix, files) => {
   const { exitCode, stdout } = await run('node-security.mjs', build, indexWith('24.9.0', fix));
   expect(stdout.match(/^\S+(?=.*, but )/gm) ?? []).toEqual(files);
@@ -104,7 +105,7 @@ test.each([
   ['HTTP 503', 503],
   ['was not checked', 'reset'],
   ['marks no security release', indexWith()],
-  ['out of date', indexWith('24.9.0').slice(4)],
+  ['out of date', indexWith('24.9.0').slice(1)],
 ])('a check of Node that did not work fails: %s', async (why, answer) => {
   const stderr = expect.stringContaining(why);
   expect(await run('node-security.mjs', build, answer)).toMatchObject({ exitCode: 2, stderr });

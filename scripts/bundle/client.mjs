@@ -1,4 +1,4 @@
-// Builds what the package exports into dist/client/: one module for Node 20, and its declarations.
+// Builds what the package exports into dist/client/: one module, and its declarations.
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ export async function buildClient(root, outdir) {
     outfile: join(folder, 'index.js'),
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     logLevel: 'warning',
   });

@@ -1,6 +1,6 @@
-// Checks that the build in the working folder neither accepts nor installs a Node that lacks a
-// security release of its major version. Exits with 1 if it does, and with 2 if the check did not
-// work. BELLWETHER_NODE_RELEASES is the URL of a mirror's index.json. Runs on Node 20.
+// Checks that the build in the working folder accepts no Node that lacks a security release of its
+// major version. Exits with 1 if it does, and with 2 if the check did not work.
+// BELLWETHER_NODE_RELEASES is the URL of a mirror's index.json.
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
@@ -25,18 +25,17 @@ async function fetchReleases() {
 }
 
 async function findProblems() {
-  const { runsOn } = await import(pathToFileURL('dist/node-version.mjs').href);
-  const locked = readJson('package-lock.json').packages['node_modules/node'].version;
-  const [, floor] = /^\^([\d.]+)$/.exec(readJson('package.json').optionalDependencies.node) ?? [];
-  if (floor === undefined) throw new Error("package.json's range of node must be like ^26.13.1");
+  const { nodeRefusal } = await import(pathToFileURL('dist/node-version.mjs').href);
+  const [, floor] = /^>=(\d+\.\d+\.\d+)$/.exec(readJson('package.json').engines.node) ?? [];
+  if (floor === undefined) throw new Error("package.json's engines.node must be like >=26.13.1");
   const releases = await fetchReleases();
   const versions = releases.map(({ version }) => version);
-  if (!versions.includes(locked)) throw new Error(`the list is out of date: it lacks ${locked}`);
+  const lacking = [floor, process.versions.node].find((version) => !versions.includes(version));
+  if (lacking !== undefined) throw new Error(`the list is out of date: it lacks ${lacking}`);
   const oldestAccepted = versions
-    .filter(runsOn)
+    .filter((version) => nodeRefusal(version) === null)
     .filter((version, at, all) => majorOf(version) !== majorOf(all[at - 1]));
   const uses = [
-    ['package-lock.json has', locked],
     ['package.json allows', floor],
     ...oldestAccepted.map((version) => ['src/cli/node-version.ts accepts', version]),
   ];

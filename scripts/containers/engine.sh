@@ -2,7 +2,7 @@
 # folder of its own, and ends it when the script exits. The base image comes from debootstrap, so
 # nothing is pulled. Needs root on Debian. With compose_version=v2, Compose v2 and buildx come from
 # conda-forge (with micromamba) instead of Debian's Compose 1.29.
-node scripts/setup.mjs --build # the base image has no Node of its own
+node scripts/setup.mjs --build # the build image has no npm
 need=()
 for pair in dockerd:docker.io docker:docker.io docker-compose:docker-compose \
   debootstrap:debootstrap iptables-save:iptables; do
@@ -63,7 +63,8 @@ for _ in $(seq 120); do
   sleep 0.5
 done
 tar -C "$place/base" -c . | docker import - bellwether-base:testbed >/dev/null
-# Like Node's own image, the build image has libatomic, and the base image does not.
+# Like Node's own image, the build image has Node and libatomic, and the base image does not.
+cp "$(node -p process.execPath)" "$place/base/usr/local/bin/node"
 cp -L /usr/lib/*/libatomic.so.1 "$place/base/usr/lib/"
 tar -C "$place/base" -c . | docker import - bellwether-build:testbed >/dev/null
 export BASE_IMAGE=bellwether-base:testbed BUILD_IMAGE=bellwether-build:testbed

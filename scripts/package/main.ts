@@ -15,9 +15,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { installNode } from '../install-node.mjs';
 import { writeDeb } from './deb.ts';
 import { manPages } from './man-pages.ts';
+import { addNode } from './node.ts';
 
 const completions = {
   bash: 'share/bash-completion/completions/bellwether',
@@ -30,12 +30,11 @@ function write(path: string, text: string): void {
   writeFileSync(path, text);
 }
 
-/** Adds all that the unpacked npm package needs on a machine without Node. */
+/** Adds the native libraries, the command, the man pages and the completions. */
 async function complete(tree: string, version: string, cpu: string): Promise<void> {
   const run = (entry: string, ...words: string[]): string =>
     execFileSync(process.execPath, [join(tree, 'dist', entry), ...words], { encoding: 'utf8' });
   run('install-native.mjs', `linux-${cpu}`);
-  if (installNode(tree, 'linux', cpu) === null) throw new Error(`npm has no Node for ${cpu}`);
   cpSync(join(import.meta.dirname, 'bellwether'), join(tree, 'bin/bellwether'));
   // Started under this name, the program suggests `bellwether` in its messages, and not `node`.
   mkdirSync(join(tree, 'libexec'));
@@ -49,10 +48,11 @@ async function complete(tree: string, version: string, cpu: string): Promise<voi
 async function writePackages(tarball: string, out: string, cpu: string, work: string) {
   execFileSync('tar', ['-xzf', tarball, '--no-same-owner', '-C', work]);
   const manifest = readFileSync(join(work, 'package/package.json'), 'utf8');
-  const { version, description } = JSON.parse(manifest);
+  const { version, description, engines } = JSON.parse(manifest);
   const name = `bellwether-${version}-linux-${cpu}`;
   const tree = join(work, name);
   renameSync(join(work, 'package'), tree);
+  addNode(tree, engines.node.replace('>=', ''), cpu, work);
   await complete(tree, version, cpu);
   execFileSync('chmod', ['-R', 'u=rwX,go=rX', tree]);
   const asRoot = ['--owner=0', '--group=0', '--numeric-owner'];

@@ -1,10 +1,7 @@
 /**
- * The entry point. It starts on Node 20 or newer and, if that version is not supported, re-runs the
- * command with the packaged Node 26. It must import nothing that Node 20 cannot load.
+ * The entry point. It refuses an older Node with one line, so its static imports must load on any.
  */
-import { realpathSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
+import { nodeRefusal, platformRefusal } from './node-version.ts';
 
 // The log's fsync shares libuv's thread pool with all file operations of the content thread, which
 // could occupy the default four threads.
@@ -41,50 +38,6 @@ function hideJoinToken(): void {
   process.title = ['bellwether', ...shown].join(' ');
 }
 
-/** Holds the pid of the launcher, and then also that of the process which it started. */
-const launcherVariable = 'BELLWETHER_LAUNCHER';
-const launcherCheckMs = 500;
-
-/**
- * Passes on a kill -9 of the launcher, which forwards the other signals itself. A pipe would not
- * survive a restart in place, so the parent's pid is polled. Children ignore the variable.
- */
-function endWithLauncher(): void {
-  const own = String(process.pid);
-  const [launcher, launched = own] = process.env[launcherVariable]?.split(' ') ?? [];
-  if (!launcher || launched !== own) return;
-  process.env[launcherVariable] = `${launcher} ${own}`;
-  setInterval(() => {
-    if (String(process.ppid) !== launcher) process.kill(process.pid, 'SIGKILL');
-  }, launcherCheckMs).unref();
-}
-
-/** Runs the same command line with another Node, and exits with its code. */
-async function runBy(node: string): Promise<void> {
-  const args = process.argv.slice(1);
-  // Replace this process where possible, so that a signal to its pid reaches the agent.
-  process.execve?.(node, [node, ...args], process.env);
-  const { spawn } = await import('node:child_process');
-  const { constants } = await import('node:os');
-  const env = { ...process.env, [launcherVariable]: String(process.pid) };
-  const child = spawn(node, args, { stdio: 'inherit', env });
-  for (const signal of ['SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGHUP'] as const)
-    process.on(signal, () => {
-      // A terminal's keys reach both processes. The child drops other repeats (signal-echo.ts).
-      const isKey = (signal === 'SIGINT' || signal === 'SIGQUIT') && process.stdin.isTTY;
-      if (!isKey) child.kill(signal);
-    });
-  // The first would open Node's debugger here, and the second would end the child too.
-  for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => undefined);
-  child.on('error', (error) => {
-    process.stderr.write(`bellwether: ${node} can't be run: ${error.message}\n`);
-    process.exitCode = 1;
-  });
-  child.on('exit', (code, signal) => {
-    process.exitCode = signal === null ? (code ?? 1) : 128 + constants.signals[signal];
-  });
-}
-
 declare const __BELLWETHER_BUILD__: string;
 
 /** These commands have a bundle of one file. See scripts/bundle/quick.mjs. */
@@ -109,31 +62,14 @@ async function load(): Promise<typeof import('./run.ts')> {
   return runsAgent ? loadBundle('agent') : import('./run.ts');
 }
 
-const refusal = platformRefusal(process.platform, process.arch);
-const fits = runsOn(process.versions.node);
-const packaged = fits ? null : packagedNode();
-// An update may have linked this very Node as the packaged one, which would start itself for ever.
-const mayBeLinked = Number.parseInt(process.versions.node, 10) >= 24;
-const isSame = mayBeLinked && packaged !== null && realpathSync(packaged) === process.execPath;
-const other = isSame ? null : packaged;
-if (refusal !== null) {
-  process.stderr.write(`bellwether: ${refusal}\n`);
-  process.exitCode = 1;
-} else if (fits) {
-  endWithLauncher();
+const refusal =
+  platformRefusal(process.platform, process.arch) ?? nodeRefusal(process.versions.node);
+if (refusal === null) {
   await startAnew();
   hideJoinToken();
   const { run } = await load();
   await run();
-} else if (other !== null) {
-  hideJoinToken();
-  await runBy(other);
 } else {
-  const script = fileURLToPath(new URL('../scripts/postinstall.mjs', import.meta.url));
-  process.stderr.write(
-    `bellwether: it needs ${nodesWanted}; this is ${process.version}, and npm has not run the ` +
-      'script that installs one beside it. Run that as the user who installed the package:\n' +
-      `  node '${script.replaceAll("'", "'\\''")}'\n`,
-  );
+  process.stderr.write(`bellwether: ${refusal}\n`);
   process.exitCode = 1;
 }

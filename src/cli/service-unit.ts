@@ -20,7 +20,6 @@ import { watchdogVariable } from '../system/watchdog.ts';
 import { daemonTypes } from '../wire/enums.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
-import { packagedNode } from './node-version.ts';
 import { programText, shellArgument } from './program-name.ts';
 import { checkUser, type ServiceUser } from './service-user.ts';
 import { wrapForTerminal } from './terminal.ts';
@@ -43,7 +42,7 @@ export const isStartedAgain = (exit: number): boolean => !finalExits.includes(ex
 
 /** Variables that the agent does not read, or that are already among the options. */
 const notPassedOn = new Set(
-  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID', 'LAUNCHER']
+  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID']
     .map((name) => `BELLWETHER_${name}`)
     .concat(watchdogVariable),
 );
@@ -210,12 +209,12 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
   }
 }
 
-/** Prefers the packaged Node: one that was installed by hand may move with its next update. */
+/** Node and the program's file. `doctor` reports a unit in which one of them is gone. */
 export function serviceProgramOf(data: string): string[] {
   // A unit must not name an automatic update, which is deleted after later ones.
   const installed = ownRelease === null ? undefined : readState(data)?.installed;
   if (installed !== undefined) return [installed.node, installed.program];
-  return [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
+  return [process.execPath, process.argv[1] ?? ''];
 }
 
 export interface ServiceFlags {

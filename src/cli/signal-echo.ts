@@ -1,6 +1,6 @@
 /**
- * Counts one signal once. `timeout`, a closing terminal and a launcher (main.ts) each deliver one
- * stop twice: to the process, and to its group. Node does not tell the sender.
+ * Counts one signal once. `timeout` and a closing terminal each deliver one stop twice: to the
+ * process, and to its group. Node does not tell the sender.
  */
 import type { Ms } from '../base/brand.ts';
 

@@ -20,20 +20,13 @@ const stops: (() => Promise<unknown>)[] = [];
 const on = (name: string, ...words: string[]) =>
   runCommand(program, [...words, '--data', join(folder, name)], { env });
 
-/** Makes the program take its Node for Node 20, which cannot replace its own process. */
-const asNode20 = `data:text/javascript,${encodeURIComponent(`
-  Object.defineProperty(process.versions, 'node', { value: '20.0.0' });
-  delete process.execve;
-`)}`;
-
 function start(name: string, words: readonly string[]) {
   const hosts = ['--mesh-host', '127.0.0.1', '--config', config, '--data', join(folder, name)];
-  const child = spawn(process.execPath, ['--import', asNode20, program, ...words, ...hosts], {
+  const child = spawn(process.execPath, [program, ...words, ...hosts], {
     env: { ...process.env, ...env },
   });
   child.stdout.resume();
   child.stderr.resume();
-  // The pipes close when the agent, which has inherited them, is gone too.
   const closed = once(child, 'close');
   const stop = (signal: NodeJS.Signals = 'SIGTERM') => {
     child.kill(signal);
@@ -90,8 +83,6 @@ test('one node is content with one copy, and its gateway outlives a restart and 
   await stop('SIGKILL');
   start('m1', ['agent']);
   await leads();
-  // The agent was killed with its launcher, and did not stop in order.
-  expect((await on('m1', 'events', '--json')).out).not.toContain('SIGTERM');
   const token = (await on('m1', 'token', 'create', '--role', 'worker')).out.trim();
   start('w1', ['join', token, '--name', 'w1', '--rank', '9', ...portFlags(2)]);
   const link = `http://127.0.0.1:${gatewayPort}/ipns/site/`;

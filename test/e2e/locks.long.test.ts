@@ -1,8 +1,4 @@
 /** Locks through failovers, an outage and a forced epoch, judged by the jobs' own timestamps. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { lockTtlMsMax } from '../../src/wire/lock.ts';
 import { needs } from '../machine.ts';
@@ -11,7 +7,6 @@ import { runCommand } from './command.ts';
 import { jobsUnder } from './jobs-under.ts';
 import { overlapsIn } from './locked-jobs.ts';
 import { command, startCluster } from './operator.ts';
-import { nodeBinary } from './program.ts';
 import { send } from './requests.ts';
 import { fill, pathInside } from './small-disk.ts';
 
@@ -110,32 +105,6 @@ test('a burst of takes is refused in part, and cuts no job short', async () => {
   );
   await poll(() => jobs.runs()[0]?.toMs).toBeGreaterThan(overMs + 5000);
   expect(holder.child.exitCode).toBeNull();
-});
-
-test('under a launcher, one SIGTERM to the process group lets the job clean up', async () => {
-  const cluster = await startCluster(['master-1'], 1);
-  const { url, data } = cluster.node('master-1');
-  // Like Node 20, this process is too old for the program, and can't replace itself.
-  const oldNode = join(cluster.dir, 'old-node.cjs');
-  writeFileSync(
-    oldNode,
-    "Object.defineProperty(process.versions, 'node', { value: '20.0.0' }); delete process.execve;",
-  );
-  const main = join(import.meta.dirname, '../../src/cli/main.ts');
-  const script = `trap 'sleep 0.5; echo tidied >"$0"; exit 3' TERM; touch "$0"; sleep 600 & wait`;
-  for (let round = 0; round < 5; round++) {
-    const file = join(cluster.dir, `round-${round}`);
-    const words = ['lock', 'a', '--url', url, '--data', data, '--', 'sh', '-c', script, file];
-    const launcher = spawn(nodeBinary(), ['-r', oldNode, main, ...words], {
-      detached: true,
-      stdio: 'ignore',
-    });
-    onTestFinished(() => void launcher.kill('SIGKILL'));
-    await poll(() => existsSync(file)).toBe(true);
-    process.kill(-Number(launcher.pid), 'SIGTERM');
-    expect(await once(launcher, 'exit')).toEqual([3, null]);
-    expect(readFileSync(file, 'utf8')).toBe('tidied\n');
-  }
 });
 
 test('a --leader job that ignores SIGTERM is killed, and the command says why', async () => {

@@ -31,11 +31,7 @@ const copies = new Set<string>();
 /** Whether this program is a copy of the checkout's bundle, and so behaves as the sources do. */
 export const isCopyOfBundle = (program: string): boolean => copies.has(program);
 
-/** The node binary that the project runs on, also when the tests were started by another one. */
-export function nodeBinary(): string {
-  const own = join(root, 'node_modules/node/bin/node');
-  return existsSync(own) ? own : process.execPath;
-}
+export const nodeBinary = (): string => process.execPath;
 
 /** Path of the program; `dir` takes a copy of the bundle. */
 export function programIn(dir: string): string {

@@ -15,7 +15,7 @@ export interface Source {
 export function writePackage(cluster: Cluster, folder: string, version: string, entry?: string) {
   const dist = join(folder, 'dist');
   mkdirSync(dist, { recursive: true });
-  const manifest = { name: 'bellwether', version, optionalDependencies: { node: '^26.13.1' } };
+  const { scripts: _, ...manifest } = { ...ownManifest, version };
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
   if (entry !== undefined) return writeFileSync(join(dist, 'bellwether.mjs'), entry);
   const built = dirname(cluster.program);
@@ -25,9 +25,10 @@ export function writePackage(cluster: Cluster, folder: string, version: string, 
   }
 }
 
-export const builtVersion: string = JSON.parse(
+const ownManifest = JSON.parse(
   readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'),
-).version;
+);
+export const builtVersion: string = ownManifest.version;
 
 export const sourceOf = (file: string): Source => ({
   file,

@@ -103,6 +103,11 @@ test('a bad source is named, and the agent is not restarted', async () => {
   expect(await from(packed('package/package.json'))).toMatchObject(saying(1, 'it lacks'));
   const outside = packed('--transform=s,^,../,', 'package');
   expect(await from(outside)).toMatchObject(saying(1, "without '..'"));
+  const later = packRelease(cluster, '9.2.0', '', (dist) => {
+    const manifest = { name: 'bellwether', version: '9.2.0', engines: { node: '>=99.1.0' } };
+    writeFileSync(join(dist, '../package.json'), JSON.stringify(manifest));
+  });
+  expect(await from(later)).toMatchObject(saying(1, 'it needs Node 99.1.0 or later'));
   symlinkSync(cluster.dir, join(dirname(good.file), 'package/link'));
   expect(await from(packed('package'))).toMatchObject(saying(1, 'symlink'));
 
@@ -119,7 +124,7 @@ test('a bad source is named, and the agent is not restarted', async () => {
 
   await runCommand(cluster.program, ['pause', '--data', cluster.node(name).data]);
   expect(await from(good)).toMatchObject(saying(9, 'paused'));
-  expect(await typesOf(cluster)).toEqual(Array(8).fill('update-failed'));
+  expect(await typesOf(cluster)).toEqual(Array(9).fill('update-failed'));
   await cluster.signal(name, 'SIGTERM');
   expect(await from(good)).toMatchObject(saying(8, 'does not answer'));
 });

@@ -1,5 +1,5 @@
 /** A reader's terminal: one bash in an empty folder, which runs the blocks of the manual. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,20 +27,12 @@ async function portReplacer(): Promise<(text: string) => string> {
     );
 }
 
-/** The machine's own, if it has one. It starts the packaged Node as a child, as for many readers. */
-const node20 = (): string | undefined =>
-  process.env.PATH?.split(':')
-    .map((folder) => join(folder, 'node'))
-    .find((node) => `${spawnSync(node, ['--version']).stdout}`.startsWith('v20.'));
-
 /** Puts the program on the path, and in `dist` as in a clone. Returns the folder for the path. */
 function install(folder: string): string {
   const program = programIn(folder);
   const bin = join(folder, 'bin');
   mkdirSync(bin);
-  symlinkSync(node20() ?? nodeBinary(), join(bin, 'node'));
-  mkdirSync(join(folder, 'node_modules/node/bin'), { recursive: true });
-  symlinkSync(nodeBinary(), join(folder, 'node_modules/node/bin/node'));
+  symlinkSync(nodeBinary(), join(bin, 'node'));
   writeFileSync(join(bin, 'bellwether'), `#!/bin/sh\nexec node '${program}' "$@"\n`, {
     mode: 0o755,
   });

@@ -9,23 +9,21 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
-import { isOlder } from '../../base/version-order.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
-import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
+import { createBudget, gibibyte } from '../../operations/update/disk-budget.ts';
 import type { Release } from '../../operations/update/state.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { releaseEntry, releaseNode, releasesFolder, updateFolder } from '../../system/release.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
+import { nodeRefusal } from '../node-version.ts';
 import type { Offer } from './source.ts';
-import { npm } from './tools.ts';
 
 const entriesMax = 20_000;
 
 const manifestSchema = z.object({
   name: z.literal('bellwether'),
   version: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]{0,40}$/),
-  dependencies: z.record(z.string(), z.string()).default({}),
-  optionalDependencies: z.object({ node: z.string().optional() }).default({}),
+  engines: z.object({ node: z.string().optional() }).default({}),
 });
 type Manifest = z.infer<typeof manifestSchema>;
 
@@ -50,25 +48,21 @@ async function unpack(tarball: string, folder: string): Promise<void> {
   }
 }
 
-/** Gives the release a Node: this one if it is new enough, and otherwise the one that it names. */
-async function addRuntime(folder: string, release: Manifest, work: string): Promise<void> {
-  const dependencies = { ...release.optionalDependencies, ...release.dependencies };
-  const { node: wanted = '0', ...others } = dependencies;
-  if (Object.keys(others).length === 0 && !isOlder(process.versions.node, wanted)) {
-    const node = join(folder, releaseNode);
-    if (existsSync(node)) return;
-    await mkdir(dirname(node), { recursive: true });
-    // The Node of another release is deleted with that release.
-    const isOfRelease = process.execPath.includes('/update/releases/');
-    return (isOfRelease ? link : symlink)(process.execPath, node);
-  }
-  await needRoom(work, 'a new Node, which needs 512 MiB', gibibyte / 2);
-  const runtime = join(work, 'runtime');
-  await mkdir(runtime);
-  const manifest = { dependencies, allowScripts: { node: true } };
-  await writeFile(join(runtime, 'package.json'), JSON.stringify(manifest));
-  await npm(['install', '--prefix', runtime, '--no-audit', '--no-fund'], work);
-  await rename(join(runtime, 'node_modules'), join(folder, 'node_modules'));
+/** Without this check the release would fail its trial, and the whole cluster would reject it. */
+function checkNode({ version, engines }: Manifest): void {
+  const floor = /\d+(\.\d+)*/.exec(engines.node ?? '')?.[0] ?? '0';
+  const refusal = nodeRefusal(process.versions.node, floor);
+  if (refusal !== null) throw new Error(`release ${version} can't run here: ${refusal}`);
+}
+
+/** The release runs on the Node that was checked. The agent may run on an older one. */
+async function linkNode(folder: string): Promise<void> {
+  const node = join(folder, releaseNode);
+  if (existsSync(node)) return;
+  await mkdir(dirname(node), { recursive: true });
+  // The Node of another release is deleted with that release.
+  const isOfRelease = process.execPath.includes('/update/releases/');
+  await (isOfRelease ? link : symlink)(process.execPath, node);
 }
 
 async function syncTree(folder: string): Promise<void> {
@@ -108,8 +102,9 @@ export async function install(data: string, offer: Offer, dryRun: boolean): Prom
         const why = errorText(cause).replace(`${dirname(folder)}/`, '');
         throw new Error(`the release can't be unpacked as a tarball of 'npm pack': ${why}`);
       });
+    checkNode(manifest);
     if (dryRun) return { id, version: manifest.version };
-    await addRuntime(folder, manifest, work);
+    await linkNode(folder);
     await syncTree(folder);
     await mkdir(dirname(target), { recursive: true, mode: 0o700 });
     await rename(folder, target);

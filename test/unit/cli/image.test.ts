@@ -1,9 +1,9 @@
 /** What the container image sets: a port that can be published, and a health check that finds it. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { createHttpServer } from '../../../src/http/server/server.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
@@ -16,20 +16,6 @@ const env = Object.fromEntries(settings.split(' ').map((each) => each.split('=')
 test('the agent in a container listens beyond it', () => {
   const config = loadConfig({ file: null, env, flags: { role: 'worker' } });
   expect(config).toMatchObject({ httpHost: '0.0.0.0', httpPort: 9099, data: '/data' });
-});
-
-test('packages that do not run here are left out of the image, others stay', () => {
-  const line = /^RUN (node_modules\/.*)$/m.exec(dockerfile)?.[1] ?? 'exit 9';
-  const folder = mkdtempSync(join(tmpdir(), 'bellwether-image-'));
-  const node = join(folder, 'node_modules/.bin/node');
-  const isKept = (program: string): boolean => {
-    mkdirSync(dirname(node), { recursive: true });
-    writeFileSync(node, program, { mode: 0o755 });
-    expect(spawnSync('sh', ['-c', line], { cwd: folder }).status).toBe(0);
-    return existsSync(node);
-  };
-  expect([isKept('#!/bin/sh\n'), isKept('\xcf\xfa\xed\xfe')]).toEqual([true, false]);
-  rmSync(folder, { recursive: true });
 });
 
 test('the health check asks the port that the agent has recorded, with the token', async () => {

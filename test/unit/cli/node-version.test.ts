@@ -1,5 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { platformRefusal, runsOn } from '../../../src/cli/node-version.ts';
+import { nodeRefusal, platformRefusal } from '../../../src/cli/node-version.ts';
 
 test.each([
   ['20.20.2', false],
@@ -13,7 +14,7 @@ test.each([
   ['26.14.0', true],
   ['27.0.0', true],
 ])('Node %s runs the program: %s', (version, expected) => {
-  expect(runsOn(version)).toBe(expected);
+  expect(nodeRefusal(version) === null).toBe(expected);
 });
 
 test('a platform without a build is refused by its name', () => {
@@ -23,6 +24,8 @@ test('a platform without a build is refused by its name', () => {
   expect(platformRefusal('linux', 'arm')).toMatch(/not on linux arm$/);
 });
 
-test('the Node of the tests is one of them', () => {
-  expect(runsOn(process.versions.node)).toBe(true);
+test('the refusal names the floor in package.json, which the set-up and update read', () => {
+  const manifest = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8');
+  const floor = JSON.parse(manifest).engines.node.replace('>=', '');
+  expect(nodeRefusal('20.20.2')).toBe(`it needs Node ${floor} or later; this is v20.20.2`);
 });

@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 
-test("the update finds the npm of the package's prefix", async () => {
+test("the update finds the Node and the npm of the package's prefix", async () => {
   const prefix = mkdtempSync(join(tmpdir(), 'bellwether-nvm-'));
   onTestFinished(() => rmSync(prefix, { recursive: true }));
   const installed = join(prefix, 'lib/node_modules/bellwether');
   const programs = {
     // The machine may have an npm on its PATH, so this one has a name of its own.
     [join(prefix, 'bin/npm-of-nvm')]: 'echo npm ran',
-    [join(installed, 'node_modules/node/bin/node')]: 'npm-of-nvm',
+    [join(prefix, 'bin/node')]: 'npm-of-nvm',
   };
   for (const [path, line] of Object.entries(programs)) {
     mkdirSync(dirname(path), { recursive: true });
