@@ -20,8 +20,6 @@ export interface Indexer {
   readonly peer: PeerId;
   /** The model that it can embed with now, or null. */
   readonly model: string | null;
-  /** The node stores results in packs. */
-  readonly packs?: boolean | undefined;
 }
 
 /** What the catalog has about a pin that waits. */
@@ -65,7 +63,7 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
   const able = {
     text: indexers,
     vectors: indexers.filter(embeds),
-    pack: indexers.filter(({ packs }) => packs),
+    pack: indexers,
   };
   const load = (stage: IndexingStage, peer?: PeerId): number =>
     assigned.filter((job) => job.stage === stage && job.node === (peer ?? job.node)).length;

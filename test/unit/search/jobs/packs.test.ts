@@ -203,14 +203,14 @@ test('a result that is smaller than the record of a pin stays in the log', async
   expect([await inLog(), await packPins()]).toEqual([4, []]);
 });
 
-test('results that an earlier release has in the log move into packs without embedding', async () => {
+test('a pin of an earlier release gets its text in the log, which then moves into packs', async () => {
   const { state, apply, settle, inLog, expectWhole } = open(400);
   apply([putRow('pin', cid, { ...begunMarker, hasText: true, indexer: 1 })]);
   let mostInLog = 0;
   state.onPack = () => void inLog().then((rows) => (mostInLog = Math.max(mostInLog, rows)));
   await settle();
   await expectWhole();
-  expect([mostInLog, await inLog(), state.embedded]).toEqual([1600, 0, 400]);
+  expect([mostInLog, await inLog(), state.embedded]).toEqual([1200, 0, 400]);
 });
 
 test.each([

@@ -14,7 +14,12 @@ const row = <T>(kind: string, cid: string, value: T) => ({
 });
 const job = (cid: string, node: string, stage: 'text' | 'vectors' = 'text') =>
   row('job', cid, { stage, node, term: 1, attempts: 0, cursor: '41' });
-const indexed = row('pin', 'x', { indexer: indexerVersion, hasText: true, model: 'm' });
+const indexed = row('pin', 'x', {
+  indexer: indexerVersion,
+  hasText: true,
+  isPacked: true,
+  model: 'm',
+});
 
 function plan(input: Partial<PlanInput>, pin: Partial<PinState> = {}) {
   const commands = planJobs({
