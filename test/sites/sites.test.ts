@@ -120,6 +120,7 @@ test('Caddy gets no certificate for a host that is not ours', async () => {
 test("the name's page shows its domains, its visitors and the previous version", async () => {
   const { page, errors, close } = await openBrowser();
   onTestFinished(close);
+  await page.addInitScript(`sessionStorage['bellwether-token'] = '${cluster.token('master-1')}'`);
   await page.goto(`${url}/#/files?name=blog`);
   await page.getByText('blog.example.test, xn--bcher-kva.example.test').waitFor();
   await page.getByText('Status 404').waitFor();
