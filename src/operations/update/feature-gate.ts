@@ -2,9 +2,6 @@
  * The one gate for the features of `wire/features.ts`. The cluster reaches a release when every
  * member runs it and none can be rolled back to an earlier one. A voter then records that in the
  * log by raising the state version, so a restart or an absent member changes nothing afterwards.
- *
- * The oldest release is recorded without waiting for any member. This node writes its entries in
- * any case, and the record keeps an earlier program from applying them wrongly.
  */
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -13,13 +10,7 @@ import type { Features } from '../../node/features.ts';
 import type { Node } from '../../node/node.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import { stateVersionOf } from '../../wire/configuration.ts';
-import {
-  oldestRelease,
-  type Release,
-  releaseOfFeature,
-  releases,
-  stateVersionFor,
-} from '../../wire/features.ts';
+import { type Release, releaseOfFeature, releases, stateVersionFor } from '../../wire/features.ts';
 
 const periodMs: Ms = 1000;
 const raiseTimeoutMs: Ms = 5000;
@@ -55,7 +46,6 @@ export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
   }
 
   function isRunByAll(release: Release): boolean {
-    if (release === oldestRelease) return true;
     const lacks = (version: string | null): boolean =>
       version !== null && isOlder(version, release);
     const others = directory

@@ -102,11 +102,14 @@ test('a feature stays shut until its entry is committed', async () => {
   expect(await gate.has('awaited-writes')).toBe(true);
 });
 
-test('an idle voter records 0.7 whoever is absent, and 0.8 after the end of its trial', async () => {
+test('an idle voter records each release once all run it, and reports the end of its trial', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const { cluster, gate, onSettled } = setUp({ b: null }, { applied: 1, fallback: '0.7.0' });
+  const { cluster, gate, onSettled } = setUp({ b: '0.6.0' }, { applied: 4, fallback: '0.7.0' });
   gate.start();
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(cluster.raises).toEqual([]);
+  cluster.members.b = '0.7.0';
   await vi.advanceTimersByTimeAsync(5000);
   expect([cluster.raises, onSettled.mock.calls.length]).toEqual([[5], 0]);
   cluster.fallback = null;
