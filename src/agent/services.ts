@@ -26,7 +26,7 @@ import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts'
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import { createFallback } from '../operations/update/fallback.ts';
+import { createFallback, keepsDaemonsOpen } from '../operations/update/fallback.ts';
 import { createFeatureGate, type FeatureGate } from '../operations/update/feature-gate.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
@@ -88,12 +88,14 @@ export function createServices(context: Context): Services {
     ...createService(() => starter.start(stopping)),
     stop: starter.stop,
   };
+  const fallback = createFallback(folder.path);
   const services: Services = {
     joined,
     node,
     daemons: createDaemonServices({
       ...commonOf(context),
       configFile: options.configFile,
+      keepsOpen: keepsDaemonsOpen(fallback()),
       health: () => services.health.current(),
       node: node.current,
       stopping,
@@ -121,7 +123,7 @@ export function createServices(context: Context): Services {
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),
     maintenance: createService(() => maintenanceOf(context, services)),
-    fallback: createFallback(folder.path),
+    fallback,
     features: createService(
       () => featuresOf(context, services),
       (features) => features.stop(),

@@ -20,7 +20,7 @@ import { createExternalDaemon } from './external-daemon.ts';
 import { createKuboWrites } from './kubo/kubo-writes.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
 import { createOffDaemon } from './off-daemon.ts';
-import type { DaemonMode, DaemonsConfig } from './options.ts';
+import type { DaemonMode, DaemonOptions, DaemonsConfig } from './options.ts';
 import type { SupervisePolicy } from './supervise/api.ts';
 import { type DaemonTimeouts, timeoutsOf } from './timeouts.ts';
 import { createTimings } from './timings.ts';
@@ -31,6 +31,8 @@ const callsLastMs: Ms = 60_000;
 export interface DaemonsDeps {
   readonly config: { readonly daemons: DaemonsConfig; readonly workersMayLead: boolean };
   readonly configFile?: ConfigFile | undefined;
+  /** Makes `auth: none` the default of the managed daemons. */
+  readonly keepsOpen?: boolean | undefined;
   readonly adapters: AdapterDeps;
   readonly clock: Clock;
   readonly dataFolder: string;
@@ -104,6 +106,8 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   const kuboWrites = createKuboWrites();
   const kuboCalls = createTimings(callsLastMs);
   const kuboEndpoint = (): Endpoint | null => one('ipfs').endpoint();
+  const withDefaults = (options: DaemonOptions): DaemonOptions =>
+    deps.keepsOpen ? { ...options, auth: options.auth ?? 'none' } : options;
   let isKeptStopped = false;
 
   function make(type: DaemonType): Daemon {
@@ -130,7 +134,11 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
       return createExternalDaemon({ ...common, silentMsMax: config.daemons.unresponsiveMs });
     const managed = createManagedDaemon({
       ...common,
-      nextOptions: () => nextOptionsOf(type),
+      options: withDefaults(options),
+      nextOptions: async () => {
+        const next = await nextOptionsOf(type);
+        return { ...next, options: withDefaults(next.options) };
+      },
       runFolder: join(deps.dataFolder, 'daemons', type),
       policy: supervisionPolicyOf(config.daemons, timeoutsOf(adapter)),
       prng: prng.fork(),

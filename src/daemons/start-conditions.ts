@@ -36,8 +36,8 @@ const sorted = (_name: string, value: unknown): unknown =>
     : value;
 
 /**
- * Hashes, because settings may hold secrets. A closed API counts as other ports, so that release
- * 0.7 too restarts a daemon that it has adopted and can't reach.
+ * Hashes, because settings may hold secrets. A closed API counts as other ports, so a daemon that
+ * was started with an open one is restarted.
  */
 export function optionHashes(options: DaemonOptions, isClosed: boolean): Record<string, string> {
   const given = { ...options, ...(isClosed && { ports: { ...options.ports, isClosed } }) };

@@ -57,6 +57,8 @@ import { createRestarts, type Restarts, type RestartsDeps } from './restarts.ts'
 export interface DaemonServicesDeps extends ArrivalsDeps, Pick<RestartsDeps, 'unknownCopies'> {
   readonly config: Config;
   readonly configFile?: ConfigFile | undefined;
+  /** See `keepsDaemonsOpen`. */
+  readonly keepsOpen?: boolean;
   readonly clock: Clock;
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
@@ -175,6 +177,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const daemons = createDaemons({
     config,
     configFile: deps.configFile,
+    keepsOpen: deps.keepsOpen,
     clock,
     dataFolder: deps.folder.path,
     event: deps.event,

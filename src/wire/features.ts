@@ -17,6 +17,8 @@ const features = {
   'removal-rotation': '0.8',
   // Answer a write before it has its copies, and be unable to accept a stop that makes writes fail.
   'awaited-writes': '0.8',
+  // Be unable to reach a daemon that answers only the agent's user.
+  'closed-daemons': '0.8',
 } as const satisfies Record<string, Release>;
 export type Feature = keyof typeof features;
 

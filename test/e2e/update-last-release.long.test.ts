@@ -2,8 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
+import { service } from '../daemons/shared-fleet.ts';
 import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
-import { createCluster, until } from './cluster.ts';
+import { until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { builtVersion, configure, packRelease, runningOn, update } from './releases.ts';
 
@@ -13,8 +15,14 @@ const deadlineMs = 60_000;
 
 test('a failed trial leaves its writes to the last release, and a second one updates', async () => {
   const released = programOfCommit(releasedCommits[lastRelease]);
-  const cluster = await createCluster({ names: [name], bare: [name], programOf: () => released });
-  onTestFinished(cluster.stop);
+  const cluster = await createDaemonCluster({
+    names: [name],
+    bare: [name],
+    workersMayLead: true,
+    engine: 'ipfs-cluster',
+    programOf: () => released,
+  });
+  onTestFinished(cluster.end);
   const { url, data } = cluster.node(name);
   const run = (...words: string[]) =>
     runCommand(released, [...words, '--data', data], { deadlineMs });
@@ -37,6 +45,7 @@ test('a failed trial leaves its writes to the last release, and a second one upd
         .toMatchObject({ hits: [{ name: `${word}.txt` }] });
     }
   }
+  const daemons = () => Promise.all(['ipfs', service].map((type) => cluster.daemon(name, type)));
   const source = packRelease(cluster, builtVersion);
   const updateByReleased = (...flags: string[]) =>
     update({ ...cluster, program: released }, name, ...flags);
@@ -44,21 +53,35 @@ test('a failed trial leaves its writes to the last release, and a second one upd
   await run('init', '--name', name);
   cluster.start(name);
   await runs(lastRelease);
+  await cluster.runs(name, service);
   await add('narwhal');
 
   configure(cluster, { source, settleMs: 600_000 });
   const failing = updateByReleased();
   await runs(builtVersion);
+  // What the trial starts, the last release must be able to adopt.
+  for (const type of ['ipfs', service]) {
+    const words = ['daemon', 'restart', type, '--force', '--data', data];
+    expect(await runCommand(cluster.program, words, { deadlineMs })).toMatchObject({ exit: 0 });
+  }
+  await cluster.runs(name, service);
+  const pids = (await daemons()).map((view) => view?.pid);
   await add('walrus');
   await expectAllTexts();
   const { attempt } = JSON.parse(readFileSync(join(data, 'update/state.json'), 'utf8'));
   process.kill(attempt.child.pid, 'SIGKILL');
   expect(await failing).toMatchObject({ exit: 4, detail: expect.stringContaining('rolled back') });
   await runs(lastRelease);
+  const serving = { state: 'running', checkError: null, finding: { problems: [] } };
+  await expect
+    .poll(daemons, { timeout: deadlineMs })
+    .toMatchObject(pids.map((pid) => ({ ...serving, pid })));
   await expectAllTexts();
 
   configure(cluster, { source });
   expect(await updateByReleased('--retry')).toMatchObject({ exit: 0, result: 'updated' });
+  const kuboUrl = async () => (await cluster.daemon(name, 'ipfs'))?.url;
+  await expect.poll(kuboUrl, { timeout: deadlineMs }).toMatch(/^unix:/);
   await cluster.signal(name, 'SIGKILL');
   cluster.start(name);
   await runs(builtVersion);

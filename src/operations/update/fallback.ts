@@ -1,6 +1,6 @@
 /** Finds the version to which this node returns if the trial of its update fails. */
 import { AgentError } from '../../base/error.ts';
-import { isTooOld, oldestRelease, upgradeAdvice } from '../../wire/features.ts';
+import { isTooOld, oldestRelease, supports, upgradeAdvice } from '../../wire/features.ts';
 import { readState, trialVariable } from './state.ts';
 
 /**
@@ -32,3 +32,12 @@ export function createFallback(dataFolder: string): () => string | null {
     return fallback;
   };
 }
+
+/**
+ * Whether this process is a trial whose rollback would adopt its daemons, and needs their APIs
+ * open. The start after a passed trial closes them.
+ */
+export const keepsDaemonsOpen = (fallback: string | null): boolean =>
+  process.env[trialVariable] === 'tried' &&
+  fallback !== null &&
+  !supports(fallback, 'closed-daemons');
