@@ -9,6 +9,7 @@ import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { serve } from '../http-server.ts';
+import { turnLinksIntoLists } from '../unit/content/old-stores.ts';
 import { createFaultProxy } from './fault-proxy.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
 import { type Lab, linkTo, pinName } from './kubo-engines.ts';
@@ -191,6 +192,8 @@ test('a change of engine moves the copies, also after an interruption, and back'
   first.pin(nobodysCid(1));
   await dead;
   await first.stop();
+  // The migration makes the pins of such a store unfinished, and no attempt runs in an old store.
+  turnLinksIntoLists(join(lab.base, 'mover'));
   const moved = () => lab.events.filter(({ type }) => type === 'content-engine-changed');
 
   // This kubo takes the blocks but never confirms a pin, so no old copy may be freed.

@@ -10,6 +10,7 @@
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { NodeState, ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
 import { type Fit, fitOf, fits } from '../../wire/pin-rule.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import {
@@ -71,15 +72,21 @@ export function replicationStateOf({ pin, verified, checking }: PinCopies): Repl
 
 const reportedWithinMs: Ms = 30_000;
 
+const isUnfailedWalk = ({ attempts, lastError, bytesTotal }: CopyStatus): boolean =>
+  attempts === 0 && lastError === null && bytesTotal !== null;
+
 /**
  * Whether the pin was complete once, but no running member has it now. The node that added a new
  * pin may not have reported it yet, so a fetch of that must have failed too. A retry reports
- * `fetching`, so the failure shows in its attempts.
+ * `fetching`, so the failure shows in its attempts. A node that has the root and has met no failure
+ * may only be hashing what it stores, as after a migration.
  */
 export function isWithoutCopy({ pin, copies, strays }: PinCopies, wallMs: Ms): boolean {
   const isNew = wallMs - pin.createdAtMs < reportedWithinMs;
   const mayBeWhole = ({ node, state }: Copy): boolean =>
-    isVerified(state) || (state.type === 'unknown' && node?.state === 'alive');
+    isVerified(state) ||
+    (state.type === 'unknown' && node?.state === 'alive') ||
+    (state.type === 'incomplete' && isUnfailedWalk(state.status));
   const isLacking = ({ state }: Copy): boolean =>
     state.type === 'incomplete' && (!isNew || state.status.attempts > 0);
   if (pin.bytes === null || strays.length > 0) return false;

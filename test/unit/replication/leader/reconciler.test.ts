@@ -143,19 +143,19 @@ describe('the counts', () => {
 
   describe('of pins without a copy', () => {
     const retried = pinStatus('x', 'fetching');
+    const rootless = { ...retried, attempts: 0, bytesTotal: null };
+    const migrated = { ...pinStatus('x', 'queued'), attempts: 0 };
+    const old = { createdAtMs: -60_000 };
     const start = (change = {}) =>
       startLeader([pinRecord('x', ['a', 'b'], { min: 2, max: 2, ...change })]);
 
     test.each([
       ['every fetch has failed', 1, [pinStatus('x', 'unavailable')], {}],
       ['every fetch is being retried', 1, [retried], {}],
-      ['the first fetch still runs', 1, [{ ...retried, attempts: 0 }], { createdAtMs: -60_000 }],
-      [
-        'that is so for a new pin',
-        undefined,
-        [{ ...retried, attempts: 0 }],
-        { createdAtMs: Infinity },
-      ],
+      ['the first fetch still looks for the root', 1, [rootless], old],
+      ['that is so for a new pin', undefined, [rootless], { createdAtMs: Infinity }],
+      ['the holders hash what they have migrated', undefined, [migrated], old],
+      ['the holders have found damage', 1, [{ ...migrated, lastError: 'damaged' }], old],
       ['it was never complete', undefined, [retried], { bytes: null }],
     ])('are right if %s', (_, count, listed, change) => {
       const { settle, node, machine } = start(change);
