@@ -8,13 +8,9 @@ import type { LeaderContext } from './api.ts';
 import type { Position } from './name-positions.ts';
 import { orderRehash, proofEndOf, proofRetryMs } from './proofs.ts';
 
-const abortedMax = 3;
-
 interface Result {
   /** The version that was found whole; null if the re-hash has failed. */
   readonly version: LogIndex | null;
-  /** How many re-hashes in a row have ended because the holder had dropped the state. */
-  readonly aborted: number;
   readonly untilMs: Ms;
 }
 
@@ -23,8 +19,6 @@ export interface NameProofs {
   ask(name: string, position: Position): void;
   /** Whether the holder has re-hashed that version or a later one a moment ago. */
   isProved(name: string, peer: PeerId, version: LogIndex): boolean;
-  /** Whether the holder drops each state before its re-hash ends. */
-  isUnprovable(name: string, peer: PeerId): boolean;
   /** Voids the proofs of a node, or of all nodes, and also the re-hashes under way. */
   forget(peer?: PeerId): void;
 }
@@ -44,12 +38,11 @@ export function createNameProofs(context: LeaderContext): NameProofs {
     const results = resultsByPeer.get(peer) ?? new Map<string, Result>();
     resultsByPeer.set(peer, results);
     for (const [old, { untilMs }] of results) if (untilMs <= begunMs) results.delete(old);
-    const abortedBefore = results.get(name)?.aborted ?? 0;
     const outcome = yield* orderRehash(context, peer, cid);
+    // An edit has replaced that state, and a newer one can be asked for at once.
     const isAborted = outcome?.ok === false && outcome.error.code === 'not-found';
     results.set(name, {
       version: outcome?.ok ? version : null,
-      aborted: isAborted ? abortedBefore + 1 : 0,
       untilMs: proofEndOf(begunMs, runtime.nowMs()),
     });
     if (!outcome?.ok && !isAborted) yield* runtime.sleep(proofRetryMs);
@@ -64,7 +57,6 @@ export function createNameProofs(context: LeaderContext): NameProofs {
       runtime.spawn('a state of a name was not re-hashed', prove(key, name, position));
     },
     isProved: (name, peer, version) => (resultOf(name, peer)?.version ?? -1) >= version,
-    isUnprovable: (name, peer) => (resultOf(name, peer)?.aborted ?? 0) >= abortedMax,
     forget: (peer) => {
       if (peer === undefined) resultsByPeer.clear();
       else resultsByPeer.delete(peer);

@@ -84,10 +84,7 @@ export function createStopNames(
 
   /** Returns whether `min` of these copies have passed. */
   function prove(name: string, copies: readonly Position[], min: number): boolean {
-    const open = copies.filter(
-      (copy) =>
-        !nameProofs.isProved(name, copy.peer, 0) && !nameProofs.isUnprovable(name, copy.peer),
-    );
+    const open = copies.filter((copy) => !nameProofs.isProved(name, copy.peer, 0));
     if (copies.length - open.length >= min) return true;
     for (const copy of open) nameProofs.ask(name, copy);
     return false;

@@ -95,7 +95,7 @@ describe('a stop', () => {
   test.each([
     ['waits for a copy that fails its re-hash', 'damaged', 10, 1],
     ['needs no re-hash of a name beyond the budget', 'damaged', 1e9, 0],
-    ['does not wait for a holder that drops each state during its re-hash', 'not-found', 10, 0],
+    ['waits for a holder that has dropped the state before its re-hash', 'not-found', 10, 1],
   ] as const)('%s', (_, fails, bytes, unproved) => {
     const { impactOf, node } = setUp({ min: 1, bytes });
     node('b').fails = fails;
