@@ -1,8 +1,9 @@
 /** Sends an operator's requests to the nodes' stores, and serves them (wire/upkeep-message.ts). */
 import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
+import { AgentError, asAgentError } from '../base/error.ts';
 import type { ContentEngine } from '../content/api.ts';
 import { oldVersionBytes } from '../content/version-bytes.ts';
+import { startingError } from '../node/membership/peer-service.ts';
 import { within } from '../system/deadline.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import {
@@ -92,7 +93,13 @@ export function createContentUpkeep(
   async function ask(to: PeerId, request: UpkeepRequest): Promise<UpkeepAnswer> {
     if (to === self) return execute(request);
     const how = { timeoutMs: timeoutsMs[request.type] };
-    const body = await mesh.request(to, 'upkeep', encodeNodeMessage(request), how);
+    const body = await mesh
+      .request(to, 'upkeep', encodeNodeMessage(request), how)
+      .catch((thrown: unknown) => {
+        throw asAgentError(thrown).code === 'not-built'
+          ? startingError(directory.nameOf(to))
+          : thrown;
+      });
     return decodeNodeMessage<UpkeepAnswer>(
       'upkeep answer',
       upkeepAnswerSchemas[request.type],

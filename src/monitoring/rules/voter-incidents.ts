@@ -2,6 +2,7 @@
 
 import { listOf } from '../../base/words.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
+import { isTooOld } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 
 type Incident = Answer<'Incident'>;
@@ -13,6 +14,7 @@ export interface VoterSituation {
     readonly name: string;
     readonly state: string;
     readonly isVoter: boolean;
+    readonly version: string | null;
     readonly record: Pick<HealthGossip, 'reasons'> | null;
   }[];
   /** The names of each two running voters without a link that carries entries. */
@@ -96,6 +98,7 @@ const knownCauses = ['disk-stalled', 'store-not-writable', 'corrupt', 'identity-
 const votersStalled = (situation: VoterSituation): Incident[] =>
   situation.members
     .filter(({ name, state }) => state === 'alive' && situation.stalledVoters?.includes(name))
+    .filter(({ version }) => !isTooOld(version))
     .filter((member) => !knownCauses.some((code) => reasonOf(member, code)))
     .filter(({ name }) => !situation.narrowLinks?.some((pair) => pair.includes(name)))
     .map(({ name }) => {

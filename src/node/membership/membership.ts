@@ -171,7 +171,8 @@ export function createMembership(deps: MembershipDeps): Membership {
           `${nodeProtocol.max}`,
       );
     if (hello.chain !== undefined) await trust.authorities.offer(hello.chain);
-    if (hello.certificate === null) return checkRelease('the new machine', hello.version);
+    if (hello.certificate === null)
+      return checkRelease('the new machine', hello.version, `install ${version} on it`);
     const certificate = await trust.learn(peer, hello.certificate);
     const own = deps.cluster();
     if (hello.epoch !== null && own.epoch !== null) {

@@ -4,13 +4,17 @@ import type { Refusal } from '../../../wire/certificate.ts';
 import { isTooOld, oldestRelease, upgradeAdvice } from '../../../wire/features.ts';
 
 /** The peer shows the detail too. Every release gives up a join on this code. */
-export function refusalOfRelease(name: string, version: string | null): Refusal | null {
+export function refusalOfRelease(
+  name: string,
+  version: string | null,
+  advice = upgradeAdvice,
+): Refusal | null {
   if (!isTooOld(version)) return null;
   const cause = `${name} runs release ${version}, and its peer needs ${oldestRelease} or later`;
-  return { code: 'cluster-mismatch', detail: `${cause}; ${upgradeAdvice}` };
+  return { code: 'cluster-mismatch', detail: `${cause}; ${advice}` };
 }
 
-export function checkRelease(name: string, version: string): void {
-  const refusal = refusalOfRelease(name, version);
+export function checkRelease(name: string, version: string, advice?: string): void {
+  const refusal = refusalOfRelease(name, version, advice);
   if (refusal !== null) throw new AgentError(refusal.code, refusal.detail);
 }

@@ -10,7 +10,7 @@ function incidentsWith(more: Partial<VoterSituation>, reasonOfW2?: string) {
   const members = ['m1', 'w1', 'w2'].map((name) => {
     const code = name === 'w2' ? reasonOfW2 : undefined;
     const reasons = code ? [{ code, detail, component: 'agent', deduction: 100 }] : [];
-    return { name, state: 'alive', isVoter: true, record: { reasons } };
+    return { name, state: 'alive', isVoter: true, version: '0.8.0', record: { reasons } };
   });
   return voterIncidents({ failureTolerance: 0, members, ...more });
 }
@@ -35,4 +35,9 @@ test('a voter that stores nothing for another reason is a warning while others m
   expect(incidentsWith({ stalledVoters: ['w2'], failureTolerance: 1 })).toMatchObject([
     { code: 'voter-stalled', severity: 'warning', nodes: ['w2'] },
   ]);
+});
+
+test('a voter that is refused for its release is not also reported as stalled', () => {
+  const members = [{ name: 'w2', state: 'alive', isVoter: true, version: '0.6.0', record: null }];
+  expect(incidentsWith({ members, stalledVoters: ['w2'] })).toEqual([]);
 });
