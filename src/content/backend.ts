@@ -151,6 +151,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
     exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
     onRequest: sources.onRequest,
     setKubo: (link: KuboLink): void => kubo?.setLink(link),
+    isStarting: (): boolean => inKubo?.kubo.link().state === 'starting',
     /** Resolves when the store can take an add. Throws `unavailable` if it is down. */
     ready: async (): Promise<void> => {
       await inKubo?.kubo.started();

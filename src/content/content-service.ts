@@ -193,6 +193,7 @@ export async function openContentService(
       withFallback,
       pushed,
       smallPins,
+      isStoreStarting: backend.isStarting,
       wallMs: Date.now,
       random: Math.random,
       onChange: deps.onPinChange,

@@ -78,6 +78,20 @@ test('while kubo is down its copies are unavailable and stay; reads use other me
   expect(await back).toMatchObject({ state: 'pinned', attempts: 0 });
 });
 
+test('a migrated copy waits for a kubo that starts, and never counts as failed', async () => {
+  const own = await lab.kubo('migrant');
+  const old = await lab.engine('migrant', 'kubo', linkTo(own.url));
+  const cid = await add(old, 21, 2_500_000);
+  await old.stop();
+  turnLinksIntoLists(join(lab.base, 'migrant/kubo'));
+  const node = await lab.engine('migrant', 'kubo', { state: 'starting', why: 'kubo is starting' });
+  expect(await node.pinsOf([cid])).toMatchObject([{ state: 'queued', attempts: 0 }]);
+  node.setKubo(linkTo(own.url));
+  await poll(() => node.pinsOf([cid])).toMatchObject([{ state: 'pinned', attempts: 0 }]);
+  await node.stop();
+  await own.end();
+});
+
 test('replies of kubo that are cut off are errors, and no copy counts as lost', async () => {
   const cid = await add(engine, 9);
   const proxy = await serve(async ({ url = '' }, response) => {

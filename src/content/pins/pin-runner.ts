@@ -61,6 +61,8 @@ export interface PinRunnerDeps extends DagFetchDeps {
   readonly smallPins: Pick<SmallPins, 'underWay'>;
   /** Adds the IPFS network to the sources of one attempt. @default it is not added */
   readonly withFallback?: NetworkFallback | undefined;
+  /** Attempts wait meanwhile, or each would fail, and its copy would look lost. */
+  readonly isStoreStarting?: () => boolean;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
@@ -309,6 +311,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     running.fresh < lookupsMax.fresh / 2 &&
     pauseTimer === null &&
     !stopped &&
+    !deps.isStoreStarting?.() &&
     !claims.has(cid);
 
   function fill(lane: Lane): void {
@@ -326,8 +329,10 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     timer = null;
     if (stopped || pauseTimer !== null) return;
     table.endWaits(wallMs(), options.backoffMsMax * 1.5);
-    fill('fresh');
-    fill('tried');
+    if (!deps.isStoreStarting?.()) {
+      fill('fresh');
+      fill('tried');
+    }
     const dueMs = table.nextDueMs();
     if (dueMs === null) return;
     // A due pin that found no slot waits for one to end, which kicks.
