@@ -140,6 +140,8 @@ const operations: Record<string, Operation> = {
     isDone: hasFile('new'),
     stores: nameRoot,
     awaitsCopies: true,
+    // It stores and commits the temporary pin first, and only then does `waitMs` begin.
+    limitMs: 16_000,
   },
   put: {
     prepare: makeName,
