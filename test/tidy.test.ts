@@ -91,7 +91,7 @@ const layers: Record<string, readonly string[]> = {
   'mesh/pnet': ['base', 'wire'],
   mesh: ['base', 'wire', 'system'],
   store: ['base', 'wire', 'system', 'consensus', 'catalog'],
-  content: ['base', 'wire', 'system', 'mesh/pnet', 'daemons'],
+  content: ['base', 'wire', 'system', 'mesh/pnet', 'node/datadir', 'daemons'],
   daemons: ['base', 'wire', 'wording', 'system'],
   node: [...belowNode, 'daemons'],
   health: [...belowNode, 'daemons', 'node'],

@@ -22,8 +22,8 @@ import { pushedMembersMax } from '../wire/gossip-pace.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
 import { type Context, createContext } from './context.ts';
 import { createFacade } from './facade.ts';
-import { createPinset } from './features.ts';
 import { createService, inOrder, type Part, started, together } from './parts.ts';
+import { createPinset } from './pinset.ts';
 import { createPorts } from './ports/ports.ts';
 import { createServices, type Services } from './services.ts';
 

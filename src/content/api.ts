@@ -9,6 +9,7 @@ import type { Endpoint } from '../daemons/daemon-client.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
+import type { Provider } from '../wire/provider.ts';
 import type { LostPaths } from '../wire/upkeep-message.ts';
 import type { Attributes } from './formats/attributes.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
@@ -154,19 +155,6 @@ export interface WantedBlock {
   readonly root: CidText;
   /** The block's size at most, as far as that is known. */
   readonly bytes: number;
-}
-
-/** Where blocks can be fetched: another node's content host. */
-export interface Provider {
-  readonly peerId: string;
-  readonly addresses: readonly string[];
-  /**
-   * The provider holds no blocks, and is linked only while it reads. It has addresses only for
-   * `callers`.
-   */
-  readonly onDemand?: boolean | undefined;
-  /** The hosts that it can't dial, and asks to dial it, by `callerIdOf`. */
-  readonly callers?: readonly string[] | undefined;
 }
 
 /** What the content thread asks its agent about the other members. */

@@ -6,6 +6,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CidText } from '../base/brand.ts';
+import { kuboFolder } from '../node/datadir/file-names.ts';
 import { pagesAfter } from '../system/pages.ts';
 import { type BackendEvent, type Damage, type PinStatus, pinPageMax } from './api.ts';
 import { blockKey, parseCid, wantedCid } from './formats/cid-text.ts';
@@ -17,7 +18,7 @@ import type { KuboReports } from './pins/kubo/kubo-damage.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { ContentService } from './service-api.ts';
-import { type KuboLink, type KuboOptions, kuboFolder } from './stores/kubo/kubo-link.ts';
+import type { KuboLink, KuboOptions } from './stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from './stores/options.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import { createSources, type OldBlocks } from './transfer/sources/sources.ts';

@@ -10,13 +10,13 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import { mostUseful } from '../system/own-addresses.ts';
 import { every } from '../system/ticks.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
+import type { Provider } from '../wire/provider.ts';
 import { createAdds } from './adds.ts';
 import {
   type BlockCount,
   type MemberFacts,
   noMemberFacts,
   type PinStatus,
-  type Provider,
   pinPageMax,
 } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';

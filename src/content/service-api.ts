@@ -5,13 +5,13 @@
 
 import type { CidText } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
+import type { Provider } from '../wire/provider.ts';
 import type { Adds } from './adds.ts';
 import type {
   BlockPlace,
   ListedFile,
   PeekedFile,
   PlainOperations,
-  Provider,
   SendSettings,
   WantedBlock,
 } from './api.ts';

@@ -12,7 +12,7 @@ import { readNames } from '../content/formats/entry-path.ts';
 import { versionReferenceOf } from '../content/formats/name-reference.ts';
 import type { ObjectFacts } from '../content/formats/objects/object-node.ts';
 import type { Rights } from '../node/access/api.ts';
-import { currentCallerCheck } from '../node/access/caller-check.ts';
+import { currentCallerCheck } from '../node/replica/caller-check.ts';
 import { latestRead } from '../pins/api.ts';
 import { checkEditor } from '../pins/rights.ts';
 import { within } from '../system/deadline.ts';

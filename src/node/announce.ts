@@ -4,12 +4,12 @@
  */
 
 import type { Ms } from '../base/brand.ts';
-import type { Provider } from '../content/api.ts';
 import { mostUseful } from '../system/own-addresses.ts';
 import { ownRelease } from '../system/release.ts';
 import { version } from '../system/version.ts';
 import { encodeGossip } from '../wire/gossip.ts';
 import { republishIntervalMs } from '../wire/gossip-pace.ts';
+import type { Provider } from '../wire/provider.ts';
 import type { Node } from './node.ts';
 
 const announceEveryMs: Ms = 60_000;

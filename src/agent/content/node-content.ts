@@ -4,15 +4,16 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { MemberFacts, NodeContent, Provider } from '../../content/api.ts';
+import type { MemberFacts, NodeContent } from '../../content/api.ts';
 import { forwardReads } from '../../content/forward-reads.ts';
 import type { EngineEvent, ReportedEvent } from '../../content/thread/embedded-engine.ts';
 import type { HealthWatch } from '../../health/api.ts';
 import type { Node } from '../../node/node.ts';
 import { createCachedQuery } from '../../node/replica/cached-query.ts';
 import { leaderKnown } from '../../node/replica/leadership.ts';
-import { withFetchSpans } from '../../node/telemetry/fetch-tracing.ts';
 import { within } from '../../system/deadline.ts';
+import type { Provider } from '../../wire/provider.ts';
+import { withFetchSpans } from './fetch-tracing.ts';
 import { createNodeEngine, type NodeEngineDeps } from './node-engine.ts';
 import { createStoreConditions } from './store-conditions.ts';
 

@@ -19,19 +19,19 @@ import { type Caller, createCaller } from '../../system/caller.ts';
 import { beginLargeFirstHeap, endLargeFirstHeap } from '../../system/heap-flags.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import { leaveDeletedFolder } from '../../system/working-folder.ts';
-import type {
-  AddEntry,
-  ContentEngine,
-  Listing,
-  MemberFacts,
-  PinStatus,
-  Provider,
-  ReadTimeout,
-  SendSettings,
-  StoredItem,
-  StoreSignal,
+import type { Provider } from '../../wire/provider.ts';
+import {
+  type AddEntry,
+  type ContentEngine,
+  type Listing,
+  type MemberFacts,
+  noMemberFacts,
+  type PinStatus,
+  type ReadTimeout,
+  type SendSettings,
+  type StoredItem,
+  type StoreSignal,
 } from '../api.ts';
-import { noMemberFacts } from '../api.ts';
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';

@@ -7,6 +7,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Reply, Request, SerializedError } from '../../system/call-protocol.ts';
+import type { Provider } from '../../wire/provider.ts';
 import type {
   BackendEvent,
   BlockPlace,
@@ -14,7 +15,6 @@ import type {
   Damage,
   PeekedFile,
   PinStatus,
-  Provider,
   StoredItem,
 } from '../api.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';

@@ -9,7 +9,7 @@ import {
   type SilenceWatch,
   silentMsMin,
 } from '../../mesh/pnet/silence-watch.ts';
-import type { Provider } from '../api.ts';
+import type { Provider } from '../../wire/provider.ts';
 import { createAdmission } from './admission.ts';
 import { type ContentPort, openContentPort, type PortOptions } from './content-port.ts';
 import { hostIdOf } from './host-key.ts';

@@ -18,7 +18,8 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import { callerIdOf, callersMax } from '../../wire/gossip.ts';
-import type { MemberFacts, Provider } from '../api.ts';
+import type { Provider } from '../../wire/provider.ts';
+import type { MemberFacts } from '../api.ts';
 import type { ContentHost } from './content-host.ts';
 import { requestMsMax } from './transport.ts';
 

@@ -7,11 +7,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
-import { kuboFolder } from '../../content/stores/kubo/kubo-link.ts';
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { type EngineName, engines } from '../../wire/enums.ts';
+import { kuboFolder } from '../datadir/file-names.ts';
 import { isSection } from './as-typed.ts';
 
 const engineFile = (data: string): string => join(data, 'engine');

@@ -4,3 +4,6 @@
 export const certificateFile = 'certificate.jwt';
 /** The public keys of the cluster's CA. */
 export const authorityFile = 'authority.json';
+
+/** The folder of the pin table of the kubo engines, inside the content folder. */
+export const kuboFolder = 'kubo';

@@ -6,12 +6,12 @@
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Configuration } from '../../consensus/api.ts';
-import type { Provider } from '../../content/api.ts';
 import type { MeshPeer } from '../../mesh/api.ts';
 import { isTooOld } from '../../wire/features.ts';
 import type { MemberGossip } from '../../wire/gossip.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Hello } from '../../wire/node-message.ts';
+import type { Provider } from '../../wire/provider.ts';
 
 const nonMembersMax = 256;
 /** Per node. A node's own report has the same limit. */

@@ -20,10 +20,10 @@ import {
   encodeEnvelope,
 } from '../../wire/command.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
-import { currentCallerCheck } from '../access/caller-check.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { traced } from '../telemetry/tracing.ts';
 import { createAddGroups, type Send } from './add-groups.ts';
+import { currentCallerCheck } from './caller-check.ts';
 import { createWaiters } from './waiters.ts';
 
 /** The limit on commands that wait for a sequence number or a result; then `overloaded`. */

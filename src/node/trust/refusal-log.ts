@@ -6,7 +6,6 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
-import type { ReportedEvent } from '../../content/thread/embedded-engine.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
 export type RefusalCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';
@@ -60,27 +59,5 @@ export function createRefusalLog(deps: {
       if (isDue(kind, clock.now().monoMs)) deps.event('connection-refused', { ...refusal, detail });
     },
     report: () => ({ total, last }),
-  };
-}
-
-/** Routes the content engine's refusals to the refusal log, and the rest to the event log. */
-export function engineEvents(
-  refusalLog: RefusalLog,
-  event: EmitEvent,
-): (engineEvent: ReportedEvent) => void {
-  return (engineEvent) => {
-    if (engineEvent.type === 'content-stranger') {
-      refusalLog.refused({ host: 'content', ...engineEvent.last }, engineEvent.count);
-      return;
-    }
-    if (engineEvent.type === 'content-damage') {
-      // The repair of a block may fail, so the store reports it once it has read the block back.
-      const { what, detail } = engineEvent.damage;
-      if (what === 'block') event('damage-found', { what, detail });
-      else event('damage-repaired', { what, detail });
-      return;
-    }
-    const { type, ...data } = engineEvent;
-    event(type, data);
   };
 }

@@ -17,8 +17,8 @@ import {
 import type { Exchange } from '../../http/server/route.ts';
 import { withSpaceAdvice } from '../../http/server/space-advice.ts';
 import { checkScope } from '../../node/access/api.ts';
-import { withCallerCheck } from '../../node/access/caller-check.ts';
 import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
+import { withCallerCheck } from '../../node/replica/caller-check.ts';
 import { standsStill } from '../../status/mode.ts';
 import { degradedReasonText } from '../../wording/health-text.ts';
 import { anonymousAt } from '../access.ts';

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
-import type { ContentEngine, Damage, PinStatus, Provider } from '../../../src/content/api.ts';
+import type { ContentEngine, Damage, PinStatus } from '../../../src/content/api.ts';
 import { openContentService } from '../../../src/content/content-service.ts';
 import type { ContentService } from '../../../src/content/service-api.ts';
 import type { EmbeddedOptions } from '../../../src/content/stores/options.ts';
@@ -16,6 +16,7 @@ import {
   spawnContentWorker,
 } from '../../../src/content/thread/embedded-engine.ts';
 import type { RefusedPeer } from '../../../src/content/transfer/transport.ts';
+import type { Provider } from '../../../src/wire/provider.ts';
 import { listingOf } from '../../conformance/content.ts';
 
 export interface Open {

@@ -6,7 +6,7 @@
 
 import { createSecretKey } from 'node:crypto';
 import type { Facade } from '../../../src/agent/api.ts';
-import { createPinset } from '../../../src/agent/features.ts';
+import { createPinset } from '../../../src/agent/pinset.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { present } from '../../../base/assert.ts';
 import type { CidText } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
+import { kuboFolder } from '../../../node/datadir/file-names.ts';
 import { createMutex } from '../../../system/mutex.ts';
 import { type BlockKey, cidOfKey, parseCid, wantedCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
@@ -21,7 +22,7 @@ import {
   type KuboBlocks,
 } from '../../stores/kubo/kubo-blocks.ts';
 import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
-import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
+import { auditMsDefault, type KuboOptions } from '../../stores/kubo/kubo-link.ts';
 import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
 import { createKuboSync } from '../../stores/kubo/kubo-sync.ts';

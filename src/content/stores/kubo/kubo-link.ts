@@ -32,6 +32,3 @@ export interface KuboOptions {
 }
 
 export const auditMsDefault = 10_000;
-
-/** The folder of the pin table of the kubo engines, inside the content folder. */
-export const kuboFolder = 'kubo';

@@ -1,8 +1,8 @@
 /** Whom a content host dials, whom it asks to dial, and which links it gives up. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import type { Provider } from '../../../../src/content/api.ts';
 import { createProviderLinks } from '../../../../src/content/transfer/provider-links.ts';
+import type { Provider } from '../../../../src/wire/provider.ts';
 
 const at = (net: string, i: number): Provider => ({
   peerId: `${net}-${i}`,

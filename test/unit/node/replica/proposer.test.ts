@@ -4,7 +4,7 @@ import type { Clock } from '../../../../src/base/clock.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import type { Event } from '../../../../src/consensus/api.ts';
-import { withCallerCheck } from '../../../../src/node/access/caller-check.ts';
+import { withCallerCheck } from '../../../../src/node/replica/caller-check.ts';
 import { createProposer } from '../../../../src/node/replica/proposer.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
 import {

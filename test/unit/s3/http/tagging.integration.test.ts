@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { attributesOfEntry } from '../../../../src/content/formats/attributes.ts';
 import { parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { loadEntry, resolvePath } from '../../../../src/content/formats/resolve-path.ts';
-import { currentCallerCheck } from '../../../../src/node/access/caller-check.ts';
+import { currentCallerCheck } from '../../../../src/node/replica/caller-check.ts';
 import { blockLoader } from '../../../../src/pins/references.ts';
 import { tagsHeaderOfXml } from '../../../../src/s3/http/tagging.ts';
 import { completionOf, xmlTexts } from '../../../e2e/s3-requests.ts';

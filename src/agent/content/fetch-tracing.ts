@@ -2,7 +2,7 @@
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { ContentEngine } from '../../content/api.ts';
-import { isTracing, startSpan } from './tracing.ts';
+import { isTracing, startSpan } from '../../node/telemetry/tracing.ts';
 
 /** A pin that is removed meanwhile reports no end, so the oldest attempts are forgotten. */
 const openMax = 10_000;
