@@ -85,15 +85,15 @@ const needsOwnWorker = (file: string): boolean => changesProcess(file) || seesAl
 const isIntegration = (file: string): boolean => file.endsWith('.integration.test.ts');
 /** These integration tests spend most of their time on timeouts, and leave the processor idle. */
 const waiting = [
-  'client/liveness',
+  'api/client/liveness',
   'content/transfer/tls/tls-transport',
   'daemons/lotus/lotus',
   'daemons/managed-daemon',
   'daemons/process',
-  'mesh/ask-peer-id',
-  'mesh/mesh',
-  'mesh/pnet/protector',
-  'node/access/tls',
+  'cluster/mesh/ask-peer-id',
+  'cluster/mesh/mesh',
+  'cluster/mesh/pnet/protector',
+  'cluster/access/tls',
   'fleet/federation/federation',
   'fleet/federation/mirror',
 ].map((name) => join('test/unit', `${name}.integration.test.ts`));
@@ -111,19 +111,19 @@ const waitingAgents = [
 ].map((name) => join('test', `${name}.test.ts`));
 /** These unit tests compute for seconds. They run with the simulator, so `npm test` stays quick. */
 const computing = [
-  'backup/make-snapshot',
-  'content/formats/malformed-sizes',
-  'content/formats/objects/list-objects',
-  'content/formats/unixfs-import',
+  'files/backup/make-snapshot',
+  'content/ipld/malformed-sizes',
+  'content/ipld/objects/list-objects',
+  'content/ipld/unixfs-import',
   'fleet/federation/shared-pinset',
-  'health/rules/failure-detector',
+  'cluster/health/rules/failure-detector',
   'replication/leader/last-states',
   'replication/leader/reconciler',
   'replication/plan/placement',
   'search/jobs/layers',
   'search/jobs/packs',
   'search/local/queries',
-  'wire/hot-schema',
+  'base/wire/encoding/hot-schema',
 ].map((name) => join('test/unit', `${name}.test.ts`));
 const isSimulation = (file: string): boolean =>
   /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/.test(file) || computing.includes(file);

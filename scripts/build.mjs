@@ -66,7 +66,7 @@ function oneCopyOfEachVersion() {
   return {
     name: 'one-copy-of-each-version',
     setup(b) {
-      b.onResolve({ filter: /^[^./]/ }, async ({ path: name, pluginData, ...asked }) => {
+      b.onResolve({ filter: /^[^./#]/ }, async ({ path: name, pluginData, ...asked }) => {
         if (pluginData?.isAsked || asked.kind === 'entry-point') return null;
         const found = await b.resolve(name, { ...asked, pluginData: { isAsked: true } });
         const [, folder] =
@@ -165,7 +165,7 @@ const options = {
     [`opensearch-process-${id}`]: 'src/search/opensearch/opensearch-process.ts',
     [`snapshot-process-${id}`]: 'src/fleet/filecoin/snapshot-process.ts',
     [`guard-process-${id}`]: 'src/cli/lock/guard-process.ts',
-    [`history-process-${id}`]: 'src/monitoring/history/history-process.ts',
+    [`history-process-${id}`]: 'src/fleet/monitoring/history/history-process.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },
   outdir,

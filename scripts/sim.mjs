@@ -1,11 +1,11 @@
-// The simulator from the command line: bundles src/sim/main.ts (with a planted bug, if asked), runs
+// The simulator from the command line: bundles test/sim/main.ts (with a planted bug, if asked), runs
 // it in as many processes as asked and adds up what they found. `--help` lists the options.
 import { spawn } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { plantedBugs } from '../src/sim/bugs/bugs.ts';
+import { plantedBugs } from '../test/sim/bugs/bugs.ts';
 import { planting } from './bundle/planting.mjs';
 
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');
@@ -23,7 +23,7 @@ async function bundle(bug) {
   mkdirSync(cache, { recursive: true });
   await build({
     absWorkingDir: root,
-    entryPoints: ['src/sim/main.ts'],
+    entryPoints: ['test/sim/main.ts'],
     outfile,
     bundle: true,
     platform: 'node',

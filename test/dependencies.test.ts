@@ -5,7 +5,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { versionsOf } from '../src/http/compat/command.ts';
+import { versionsOf } from '#api/http/compat/command.ts';
 
 const root = join(import.meta.dirname, '..');
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
@@ -45,7 +45,7 @@ test('every file that looks as if it used a private part is listed', () => {
   const files = globSync('src/**/*.ts', { cwd: root }).filter((file) =>
     privateUse.test(read(file)),
   );
-  expect(files).toContain('src/content/formats/attributes.ts');
+  expect(files).toContain('src/content/ipld/attributes.ts');
   expect(files.filter((file) => !section.includes(`\`${file}\``))).toEqual([]);
 });
 

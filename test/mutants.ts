@@ -11,17 +11,20 @@ interface Target {
   readonly reasons?: Readonly<Record<string, string>>;
 }
 
-const collection = 'test/unit/content/pins/gc.test.ts';
+const collection = 'test/unit/content/copies/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
 const leases = 'test/unit/replication/holder/leases.test.ts';
 const sharedPinset = 'test/unit/fleet/federation/shared-pinset.test.ts';
 const witness = 'test/unit/fleet/federation/witness.test.ts';
 const userPins = 'test/unit/fleet/federation/user-pins.test.ts';
 const chains = 'test/unit/fleet/filecoin/comparison.test.ts';
-const s3Access = ['test/unit/s3/access.test.ts', 'test/unit/s3/http/web.integration.test.ts'];
-const multipart = 'test/unit/s3/uploads.integration.test.ts';
+const s3Access = [
+  'test/unit/files/buckets/access.test.ts',
+  'test/unit/api/s3/web.integration.test.ts',
+];
+const multipart = 'test/unit/files/buckets/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
-  names.map((name) => `test/unit/names/edit/${name}.test.ts`);
+  names.map((name) => `test/unit/files/names/edit/${name}.test.ts`);
 const renewalTests = (...names: string[]) =>
   names.map((name) => `test/unit/fleet/filecoin/${name}.test.ts`);
 const leaderTests = (...names: string[]) =>
@@ -31,7 +34,7 @@ const onlyYields = 'It only lets other work run in between.';
 
 export const targets: readonly Target[] = [
   {
-    file: 'src/content/pins/gc.ts',
+    file: 'src/content/copies/gc.ts',
     tests: [collection],
     reasons: {
       'without await nextTurn();': onlyYields,
@@ -39,7 +42,7 @@ export const targets: readonly Target[] = [
     },
   },
   {
-    file: 'src/content/pins/pin-table.ts',
+    file: 'src/content/copies/pin-table.ts',
     only: /isGarbage|FROM holds|dropHolds|ettleFound\(\);|dropFound\.run|AND NOT|links\.release/,
     tests: [collection],
   },
@@ -79,14 +82,17 @@ export const targets: readonly Target[] = [
     },
   },
   {
-    file: 'src/health/rules/daemon-score.ts',
-    tests: ['test/unit/health/rules/daemon-score.test.ts'],
+    file: 'src/cluster/health/rules/daemon-score.ts',
+    tests: ['test/unit/cluster/health/rules/daemon-score.test.ts'],
   },
   ...['outcome', 'objections', 'votes', 'services'].map((name) => ({
-    file: `src/prediction/${name}.ts`,
-    tests: ['test/unit/prediction'],
+    file: `src/cluster/prediction/${name}.ts`,
+    tests: ['test/unit/cluster/prediction'],
   })),
-  { file: 'src/health/rules/slowness.ts', tests: ['test/unit/health/rules/slowness.test.ts'] },
+  {
+    file: 'src/cluster/health/rules/slowness.ts',
+    tests: ['test/unit/cluster/health/rules/slowness.test.ts'],
+  },
   {
     file: 'src/daemons/cluster/pin-stalls.ts',
     tests: ['test/unit/daemons/cluster/pin-stalls.test.ts'],
@@ -115,12 +121,12 @@ export const targets: readonly Target[] = [
   { file: 'src/fleet/filecoin/rules/switch-steps.ts', tests: renewalTests('switch-steps') },
   { file: 'src/fleet/filecoin/rules/comparison.ts', tests: [chains] },
   {
-    file: 'src/s3/access.ts',
+    file: 'src/files/buckets/access.ts',
     only: /only ===|check\w+\(|public ===|includes\(action|notSigned\(\);/,
     tests: s3Access,
   },
-  { file: 'src/s3/http/anonymous.ts', tests: s3Access },
-  { file: 'src/s3/policy-document.ts', tests: s3Access },
+  { file: 'src/api/s3/anonymous.ts', tests: s3Access },
+  { file: 'src/files/buckets/policy-document.ts', tests: s3Access },
   {
     file: 'src/fleet/federation/missing-pins.ts',
     tests: [sharedPinset],
@@ -130,8 +136,8 @@ export const targets: readonly Target[] = [
     },
   },
   {
-    file: 'src/content/pins/orphan-blocks.ts',
-    tests: ['test/unit/content/pins/orphan-blocks.test.ts'],
+    file: 'src/content/copies/orphan-blocks.ts',
+    tests: ['test/unit/content/copies/orphan-blocks.test.ts'],
   },
   {
     file: 'src/content/stores/block-links.ts',
@@ -159,48 +165,51 @@ export const targets: readonly Target[] = [
     tests: ['test/unit/content/stores/kubo/kubo-holds.test.ts'],
   },
   { file: 'src/content/move-copies.ts', tests: ['test/unit/content/move-copies.test.ts'] },
-  { file: 'src/backup/retention.ts', tests: ['test/unit/backup/retention.test.ts'] },
+  { file: 'src/files/backup/retention.ts', tests: ['test/unit/files/backup/retention.test.ts'] },
   {
-    file: 'src/backup/prune-plan.ts',
-    tests: ['test/unit/backup/prune.integration.test.ts'],
+    file: 'src/files/backup/prune-plan.ts',
+    tests: ['test/unit/files/backup/prune.integration.test.ts'],
     reasons: {
       'if (!scope && !current) return { ...nothing, leftovers, hasClockJump: false };':
         'They differ only if no snapshot can be read, and then none expires.',
     },
   },
   {
-    file: 'src/backup/prune.ts',
-    tests: ['test/unit/backup/prune.integration.test.ts'],
+    file: 'src/files/backup/prune.ts',
+    tests: ['test/unit/files/backup/prune.integration.test.ts'],
     reasons: {
       'without if (!(thrown instanceof AgentError)) throw thrown;':
         "Only a bug throws anything else, and a target's errors are all of that class.",
     },
   },
   {
-    file: 'src/s3/uploads.ts',
+    file: 'src/files/buckets/uploads.ts',
     tests: [multipart],
     reasons: {
       'without if (!/^[0-9a-f]{32}$/.test(name.id)) return null;': 'No row has any other id.',
     },
   },
   {
-    file: 'src/s3/upload-cleanup.ts',
+    file: 'src/files/buckets/upload-cleanup.ts',
     tests: [multipart],
     reasons: {
       'without if (!deps.leader().acting) return;': 'It only saves a query: `mayRelease` asks too.',
     },
   },
-  { file: 'src/catalog/upload-rows.ts', tests: [multipart] },
-  { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
-  { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
-  { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },
+  { file: 'src/cluster/catalog/names/upload-rows.ts', tests: [multipart] },
+  { file: 'src/cluster/replica/commit.ts', tests: ['test/unit/cluster/replica/commit.test.ts'] },
+  { file: 'src/base/system/batcher.ts', tests: ['test/unit/base/system/batcher.test.ts'] },
   {
-    file: 'src/names/edit/editor.ts',
+    file: 'src/content/copies/small-pins.ts',
+    tests: ['test/unit/content/copies/small-pins.test.ts'],
+  },
+  {
+    file: 'src/files/names/edit/editor.ts',
     except: /namesMax/,
     tests: editTests('editor', 'holes', 'turns', 'shortages'),
   },
   {
-    file: 'src/names/edit/copies.ts',
+    file: 'src/files/names/edit/copies.ts',
     // The sizes of requests.
     except: /block\.bytes|bytesMax|beyond/,
     tests: editTests('copies', 'editor', 'holes'),
@@ -210,16 +219,22 @@ export const targets: readonly Target[] = [
     tests: ['test/unit/replication/holder/lease.test.ts', leases],
   },
   { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
-  { file: 'src/catalog/name-lineage.ts', tests: ['test/unit/catalog/name-lineage.test.ts'] },
+  {
+    file: 'src/cluster/catalog/names/name-lineage.ts',
+    tests: ['test/unit/cluster/catalog/names/name-lineage.test.ts'],
+  },
   {
     file: 'src/replication/holder/leases.ts',
     // What decides that a copy may go.
     only: /isReleased\(|isOpen\(lease, .*\) return|lag === |isCatchingUp|rehashes|fenceBelow\(|isSpent\(/,
     tests: [leases],
   },
-  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor', 'holes', 'shortages') },
   {
-    file: 'src/names/edit/forwarder.ts',
+    file: 'src/files/names/edit/answers.ts',
+    tests: editTests('copies', 'editor', 'holes', 'shortages'),
+  },
+  {
+    file: 'src/files/names/edit/forwarder.ts',
     // The cache of holders only saves a query.
     except: /known|namesMax|holdersTtlMs/,
     tests: editTests('forwarder'),
@@ -229,30 +244,34 @@ export const targets: readonly Target[] = [
     },
   },
   {
-    file: 'src/catalog/name-undo.ts',
-    tests: ['test/unit/names/undo.test.ts'],
+    file: 'src/cluster/catalog/names/name-undo.ts',
+    tests: ['test/unit/files/names/undo.test.ts'],
     reasons: { 'without if (record === null) continue;': 'A surplus row goes with its name.' },
   },
   {
-    file: 'src/names/undo-points.ts',
-    tests: ['test/unit/names/undo.test.ts'],
+    file: 'src/files/names/undo-points.ts',
+    tests: ['test/unit/files/names/undo.test.ts'],
     reasons: {
       'if (full.size === 0 && points.size === 0) return points;': 'It only saves a query.',
       'without if (full.size === 0 || points.size === 0) return points;': 'It only saves a query.',
     },
   },
-  { file: 'src/names/edit/runs.ts', only: /isPoint|undoPoints/, tests: editTests('runs') },
-  { file: 'src/names/edit/entry.ts', tests: editTests('entry', 'editor') },
+  { file: 'src/files/names/edit/runs.ts', only: /isPoint|undoPoints/, tests: editTests('runs') },
+  { file: 'src/files/names/edit/entry.ts', tests: editTests('entry', 'editor') },
   {
-    file: 'src/names/edit/queue.ts',
+    file: 'src/files/names/edit/queue.ts',
     // Lingering only makes batches larger.
     except: /linger|grown|endMs/,
     tests: editTests('queue', 'editor'),
   },
   {
-    file: 'src/names/edit/rules.ts',
-    tests: [...editTests('editor', 'holes'), 'test/unit/names/rules.test.ts'],
+    file: 'src/files/names/edit/rules.ts',
+    tests: [...editTests('editor', 'holes'), 'test/unit/files/names/rules.test.ts'],
   },
   // The choice among refusals only changes the message.
-  { file: 'src/names/edit/uploads.ts', except: /isCut/, tests: editTests('uploads', 'shortages') },
+  {
+    file: 'src/files/names/edit/uploads.ts',
+    except: /isCut/,
+    tests: editTests('uploads', 'shortages'),
+  },
 ];

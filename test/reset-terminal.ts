@@ -1,4 +1,4 @@
 /** A setup file of vitest. A command of this worker's last file may have had a narrow terminal. */
-import { useTerminalOf } from '../src/cli/terminal.ts';
+import { useTerminalOf } from '#cli/terminal.ts';
 
 useTerminalOf({ env: {} });

@@ -9,138 +9,139 @@ import { expect, test } from 'vitest';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-/** Code without I/O, timers, clock or randomness of its own, so that the simulator can run it. */
-const pureLayers: Record<string, readonly string[]> = {
-  base: [],
-  wire: ['base'],
-  wording: ['base', 'wire'],
-  consensus: ['base', 'wire', 'wording'],
-  catalog: ['base', 'wire', 'consensus'],
-  prediction: ['base', 'wire', 'wording', 'consensus', 'catalog'],
-  'node/trust/rules': ['base', 'wire'],
-  'health/rules': ['base', 'wire', 'wording', 'prediction', 'daemons/supervise'],
-  'replication/plan': ['base', 'wire', 'wording', 'catalog'],
-  'replication/machine': ['base', 'wire', 'catalog'],
-  'replication/holder': ['base', 'wire', 'catalog', 'replication/machine'],
-  'replication/leader': [
-    'base',
-    'wire',
-    'catalog',
-    'prediction',
-    'replication/machine',
-    'replication/plan',
-  ],
-  'daemons/supervise': ['base', 'wire', 'wording'],
-  'search/plan': ['base', 'wire', 'search'],
-  'names/edit': [
-    'base',
-    'wire',
-    'catalog',
-    'replication/machine',
-    'replication/plan',
-    'search/plan',
-  ],
-  'locks/rules': ['base', 'wire'],
-  'fleet/rules': ['base', 'wire'],
-  'fleet/filecoin/rules': ['base', 'wire', 'wording'],
-  'monitoring/rules': ['base', 'wire', 'wording', 'prediction'],
-};
-const pure = Object.keys(pureLayers);
-const belowNode = [
-  'base',
-  'wire',
-  'wording',
-  'system',
-  'consensus',
-  'catalog',
-  'prediction',
-  'store',
-  'mesh',
-  'content',
-];
-const features = [
-  'daemons',
-  'node',
-  'health',
-  'replication',
-  'operations',
+/** Each folder of `src/` imports only from those after it. */
+const folders = [
+  'cli',
+  'agent',
+  'api',
+  'files',
   'fleet',
   'search',
-  'monitoring',
-  'locks',
-];
-const contentFeatures = ['pins', 'publish', 'names', 's3', 'backup'];
-const belowPins = ['base', 'wire', 'system', 'catalog', 'content', 'node'];
-const belowApis = [
-  'base',
-  'wire',
-  'wording',
-  'system',
-  'catalog',
-  'mesh',
+  'replication',
   'content',
-  ...features,
-  'status',
-  ...contentFeatures,
+  'cluster',
+  'daemons',
+  'base',
 ];
+
+type Layers = Record<string, readonly string[]>;
+
+/** The layer `base` is only the files at the top of that folder. */
+const wire = ['base', 'base/wire'];
+const wording = [...wire, 'base/wording'];
+const system = [...wire, 'base/system'];
+const base = [...wording, 'base/system'];
+const consensus = 'cluster/consensus';
+const catalog = 'cluster/catalog';
+const prediction = 'cluster/prediction';
+const health = 'cluster/health';
+const operations = 'fleet/operations';
+
+/** Code without I/O, timers, clock or randomness of its own, so that the simulator can run it. */
+const pureLayers: Layers = {
+  base: [],
+  'base/wire': ['base'],
+  'base/wording': wire,
+  [consensus]: wording,
+  [catalog]: [...wire, consensus],
+  [prediction]: [...wording, consensus, catalog],
+  'cluster/trust/rules': wire,
+  'cluster/health/rules': [...wording, prediction, 'daemons/supervise'],
+  'replication/plan': [...wording, catalog],
+  'replication/machine': [...wire, catalog],
+  'replication/holder': [...wire, catalog, 'replication/machine'],
+  'replication/leader': [...wire, catalog, prediction, 'replication/machine', 'replication/plan'],
+  'daemons/supervise': wording,
+  'search/plan': [...wire, 'search'],
+  'files/names/edit': [...wire, catalog, 'replication/machine', 'replication/plan', 'search/plan'],
+  'fleet/locks/rules': wire,
+  'fleet/daemons/rules': wire,
+  'fleet/restarts/rules': wire,
+  'fleet/filecoin/rules': wording,
+  'fleet/monitoring/rules': [...wording, prediction],
+};
+const pure = Object.keys(pureLayers);
+
+/** Layers of which each may import from those after it, and from `below`. */
+const stack = (names: readonly string[], below: readonly string[]): Layers =>
+  Object.fromEntries(names.map((name, at) => [name, [...names.slice(at + 1), ...below]]));
+
+const belowMember = [...base, consensus, catalog, prediction, 'cluster/log', 'cluster/mesh'];
+const member = [
+  'access',
+  'node',
+  'membership',
+  'trust',
+  'replica',
+  'telemetry',
+  'config',
+  'datadir',
+].map((name) => `cluster/${name}`);
+const belowHealth = [...belowMember, ...member, 'daemons'];
+const belowReplication = [...belowHealth, health, 'content'];
+const belowFleet = [...belowReplication, 'replication'];
+const ofDaemons = ['fleet/daemons', 'fleet/federation', 'fleet/filecoin', 'fleet/restarts'];
+const services = ['daemons', ...member, health, 'replication', 'search', 'fleet'];
+const belowPins = [...system, catalog, 'content', ...member];
+const belowApis = [...base, catalog, 'cluster/mesh', 'content', ...services, 'files'];
 
 /** A layer may import from itself and from the layers named here, with their subfolders. */
-const layers: Record<string, readonly string[]> = {
+const layers: Layers = {
   ...pureLayers,
-  system: ['base', 'wire'],
-  'mesh/pnet': ['base', 'wire'],
-  mesh: ['base', 'wire', 'system'],
-  store: ['base', 'wire', 'system', 'consensus', 'catalog'],
-  content: ['base', 'wire', 'system', 'mesh/pnet', 'node/datadir', 'daemons'],
-  daemons: ['base', 'wire', 'wording', 'system'],
-  node: [...belowNode, 'daemons'],
-  health: [...belowNode, 'daemons', 'node'],
-  replication: [...belowNode, 'daemons', 'node', 'health'],
-  operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
-  fleet: [...belowNode, 'daemons', 'node', 'health', 'replication', 'operations'],
-  search: [...belowNode, 'node', 'health'],
-  monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
-  locks: [...belowNode, 'node'],
-  client: ['base'],
-  mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
-  status: [...belowNode, ...features],
-  pins: [
+  'base/system': wire,
+  daemons: base,
+  'cluster/mesh/pnet': wire,
+  'cluster/mesh': system,
+  'cluster/log': [...system, consensus, catalog],
+  ...stack(member, [...belowMember, 'cluster/trust/rules', 'daemons']),
+  [health]: belowHealth,
+  content: [...system, 'cluster/mesh/pnet', 'cluster/datadir', 'daemons'],
+  replication: belowReplication,
+  search: [...belowMember, ...member, health, 'content'],
+  [operations]: belowFleet,
+  ...stack(ofDaemons, [...belowFleet, operations]),
+  'fleet/monitoring': belowFleet,
+  'fleet/locks': [...belowMember, ...member],
+  'fleet/status': [...belowFleet, 'search', 'fleet'],
+  'files/pins': [
+    ...belowPins,
+    ...ofDaemons,
+    'daemons',
+    health,
+    'replication',
+    'search',
+    operations,
+    'fleet/status',
+  ],
+  'files/publish': [...belowPins, 'cluster/health/rules', 'files/pins'],
+  'files/names': [
     ...belowPins,
     'daemons',
-    'health',
     'replication',
-    'operations',
-    'fleet',
-    'search',
-    'status',
+    'search/plan',
+    'files/pins',
+    'files/publish',
   ],
-  publish: [...belowPins, 'health/rules', 'pins'],
-  names: [...belowPins, 'daemons', 'replication', 'search/plan', 'pins', 'publish'],
-  s3: [...belowPins, 'pins', 'names'],
-  backup: [...belowPins, 'store', 'replication', 'operations', 'pins', 'publish', 'names'],
-  's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
-  http: [...belowApis, 'mcp', 'client'],
-  agent: [...belowApis, 'store', 'consensus', 'http', 'client'],
-  cli: [
-    'base',
-    'wire',
-    'wording',
-    'system',
-    'prediction',
-    'content/formats',
-    ...features,
-    'status',
-    ...contentFeatures,
-    'agent',
-    'http',
-    'mcp',
-    'client',
-    'sim',
+  'files/buckets': [...belowPins, 'files/pins', 'files/names'],
+  'files/backup': [
+    ...belowPins,
+    'cluster/log',
+    'replication',
+    operations,
+    'files/pins',
+    'files/publish',
+    'files/names',
   ],
-  sim: pure,
+  'api/client': ['base'],
+  'api/mcp': [...system, 'daemons', 'search', 'api/client'],
+  'api/http': [...belowApis, 'api/mcp', 'api/client'],
+  'api/s3': [...belowPins, ...wording, 'fleet/status', 'files/pins', 'files/buckets', 'api/http'],
+  agent: [...belowApis, 'cluster/log', consensus, 'api/http', 'api/s3', 'api/client'],
+  cli: [...base, prediction, 'content/ipld', ...services, 'files', 'agent', 'api'],
 };
 
-const isBelow = (path: string, folder: string): boolean => path.startsWith(`src/${folder}/`);
+const isBelow = (path: string, folder: string): boolean =>
+  folder === 'base' ? dirname(path) === 'src/base' : path.startsWith(`src/${folder}/`);
 
 /** The innermost layer that holds a file. */
 const layerOf = (path: string): string =>
@@ -161,9 +162,9 @@ const bans: readonly (readonly [RegExp, string])[] = [
 
 /** Packages that only some folders may import. */
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer', 'content/ipns']],
+  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['cluster/mesh', 'content/transfer', 'content/ipns']],
   [/^(ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
-  [/^fastify/, ['http', 's3/http']],
+  [/^fastify/, ['api/http', 'api/s3']],
   [/^commander/, ['cli']],
 ];
 
@@ -183,11 +184,13 @@ function filesBelow(folder: string): string[] {
     .map((entry) => join(entry.parentPath, entry.name));
 }
 
-const sources: readonly Source[] = filesBelow(join(root, 'src')).map((path) => {
+function sourceOf(path: string): Source {
   const text = readFileSync(path, 'utf8');
   const shown = relative(root, path);
   return { path: shown, layer: layerOf(shown), text, lines: text.split('\n') };
-});
+}
+
+const sources: readonly Source[] = filesBelow(join(root, 'src')).map(sourceOf);
 
 /** The text without comments and strings, so that prose may name what code may not use. */
 function code(text: string): string {
@@ -208,36 +211,64 @@ test('every source file belongs to a layer in the import table', () => {
   expect(unknown).toEqual([]);
 });
 
+const folderOf = (path: string): string => path.split('/')[1] ?? '';
+const isOwn = (target: string): boolean =>
+  target.startsWith('.') || folders.some((folder) => target.startsWith(`#${folder}/`));
+const resolved = (from: string, target: string): string =>
+  target.startsWith('#') ? `src/${target.slice(1)}` : join(dirname(from), target);
+
+/** The files of this project that a file imports, with their paths from the root. */
+const targetsOf = ({ path, text }: Source): string[] =>
+  importsOf(text)
+    .filter(isOwn)
+    .map((target) => resolved(path, target));
+
+test('architecture.md lists the folders in their order', () => {
+  const page = readFileSync(join(root, 'docs/architecture.md'), 'utf8');
+  expect([...page.matchAll(/^\| \*\*`(\w+)\/`\*\*/gm)].map(([, name]) => name)).toEqual(folders);
+  expect(readdirSync(join(root, 'src')).sort()).toEqual(folders.toSorted());
+});
+
 test('imports go down only', () => {
   const wrong: string[] = [];
   for (const source of sources) {
-    for (const target of importsOf(source.text)) {
-      if (target.startsWith('.')) {
-        const path = join(dirname(source.path), target);
-        const allowed = [source.layer, ...(layers[source.layer] ?? [])].some((layer) =>
-          isBelow(path, layer),
-        );
-        if (!allowed) wrong.push(`${source.path} imports ${target}`);
-      }
-      for (const [pattern, allowed] of owners) {
+    for (const path of targetsOf(source)) {
+      const isAllowed = [source.layer, ...(layers[source.layer] ?? [])].some((layer) =>
+        isBelow(path, layer),
+      );
+      const isUp = folders.indexOf(folderOf(path)) < folders.indexOf(folderOf(source.path));
+      if (!isAllowed || isUp) wrong.push(`${source.path} imports ${path}`);
+    }
+    for (const target of importsOf(source.text))
+      for (const [pattern, allowed] of owners)
         if (pattern.test(target) && !allowed.some((folder) => isBelow(source.path, folder)))
           wrong.push(`${source.path} imports ${target}: only ${allowed.join(', ')} may`);
-      }
-    }
   }
   expect(wrong).toEqual([]);
 });
 
-/** The source files that a file imports, with their paths from the root. */
-const targetsOf = ({ path, text }: Source): string[] =>
-  importsOf(text)
-    .filter((target) => target.startsWith('.'))
-    .map((target) => join(dirname(path), target));
+test('an import from another folder begins with #, and no other does', () => {
+  const wrong = sources.flatMap(({ path, text }) =>
+    importsOf(text)
+      .filter(isOwn)
+      .filter((to) => to.startsWith('#') === (folderOf(resolved(path, to)) === folderOf(path)))
+      .map((target) => `${path} imports ${target}`),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test('the simulator runs only pure code', () => {
+  const wrong = filesBelow(join(root, 'test/sim'))
+    .filter((path) => !path.endsWith('.test.ts'))
+    .flatMap((path) => targetsOf(sourceOf(path)))
+    .filter((path) => path.startsWith('src/') && !pure.includes(layerOf(path)));
+  expect(wrong).toEqual([]);
+});
 
 test('no files import each other in a circle, outside consensus/', () => {
   const waiting = new Map(
     sources
-      .filter(({ layer }) => layer !== 'consensus')
+      .filter(({ layer }) => layer !== consensus)
       .map((source) => [source.path, targetsOf(source)]),
   );
   // Files that import nothing that is left, or that nothing imports, are in no circle.
@@ -258,10 +289,10 @@ const apiBans: readonly (readonly [RegExp, string])[] = [
   [/\bDatabaseSync\b|\bopenDatabase\b|\bcreatePublicContent\b/, 'has a database'],
   [/(?<!each)\.handle\(/, "calls a route's handler"],
 ];
-const responseTimers = ['src/http/server/access.ts', 'src/http/v1/event.ts'];
+const responseTimers = ['src/api/http/server/access.ts', 'src/api/http/v1/event.ts'];
 
 test('http/ only translates', () => {
-  const apis = sources.filter(({ layer }) => layer === 'http' || layer === 's3/http');
+  const apis = sources.filter(({ layer }) => layer === 'api/http' || layer === 'api/s3');
   const wrong = apis.flatMap(({ path, text }) =>
     apiBans.flatMap(([pattern, what]) => (pattern.test(code(text)) ? `${path} ${what}` : [])),
   );
@@ -271,12 +302,12 @@ test('http/ only translates', () => {
 });
 
 test('no API imports the routes of another', () => {
-  const apiOf = (path: string) => /^src\/http\/(v1|gateway|compat\/\w+)\//.exec(path)?.[1];
+  const apiOf = (path: string) => /^src\/api\/http\/(v1|gateway|compat\/\w+)\//.exec(path)?.[1];
   const hasRoutes = new Set(
     sources.flatMap(({ path, text }) => (/\bRoute\b/.test(code(text)) ? path : [])),
   );
   const wrong = sources
-    .filter(({ path }) => isBelow(path, 'http') && path !== 'src/http/server/routes.ts')
+    .filter(({ path }) => isBelow(path, 'api/http') && path !== 'src/api/http/server/routes.ts')
     .flatMap((source) =>
       targetsOf(source)
         .filter((target) => ![undefined, apiOf(source.path)].includes(apiOf(target)))
@@ -287,19 +318,17 @@ test('no API imports the routes of another', () => {
 });
 
 test('the folders of content/ import only from those below them', () => {
-  const order = ['formats', 'stores', 'transfer', 'pins', 'top level', 'thread'];
+  const order = ['ipld', 'stores', 'transfer', 'copies', 'top level', 'thread'];
   const rankOf = (path: string) =>
     order.indexOf(/^src\/content\/(\w+)\//.exec(path)?.[1] ?? 'top level');
   const wrong = sources
     .filter(({ layer }) => layer === 'content')
-    .flatMap(({ path, text }) =>
-      importsOf(text)
-        .filter((target) => target.startsWith('.'))
-        .map((target) => join(dirname(path), target))
+    .flatMap((source) =>
+      targetsOf(source)
         // The engine's interface has the types that all folders share.
         .filter((target) => isBelow(target, 'content') && target !== 'src/content/api.ts')
-        .filter((target) => rankOf(target) > rankOf(path))
-        .map((target) => `${path} imports ${target}`),
+        .filter((target) => rankOf(target) > rankOf(source.path))
+        .map((target) => `${source.path} imports ${target}`),
     );
   expect(wrong).toEqual([]);
 });
@@ -319,7 +348,9 @@ test('pure code has no I/O, clock or randomness', () => {
 
 test('the rules of pins, names, buckets and publishing wait for nothing, and read no clock', () => {
   const rules = sources.filter(({ path }) =>
-    /^src\/(pins|names|s3|publish)\/(?!edit\/)(\w+\/)?(rules|placement)\.ts$/.test(path),
+    /^src\/files\/(pins|names|buckets|publish)\/(?!edit\/)(\w+\/)?(rules|placement)\.ts$/.test(
+      path,
+    ),
   );
   const impure = /\b(async|await|Promise|deps|performance|random)\b|Date\.now|Date\(\)/;
   expect(rules.length).toBeGreaterThan(0);
@@ -330,7 +361,7 @@ test('comments and strings, which the formatter leaves alone, fit its line width
   const wrong: string[] = [];
   for (const { path, lines } of sources) {
     lines.forEach((line, i) => {
-      if (line.length > columnsMax && !line.includes('http'))
+      if (line.length > columnsMax && !/http(?!\/)/.test(line))
         wrong.push(`${path}:${i + 1}: ${line.length} columns`);
     });
   }
@@ -339,7 +370,7 @@ test('comments and strings, which the formatter leaves alone, fit its line width
 
 test('one file reads the space of a disk, because its unit is easy to get wrong', () => {
   const readers = sources.filter(({ text }) => /\bstatfs(Sync)?\b/.test(code(text)));
-  expect(readers.map(({ path }) => path)).toEqual(['src/system/disk-space.ts']);
+  expect(readers.map(({ path }) => path)).toEqual(['src/base/system/disk-space.ts']);
 });
 
 test('no file has a marker for later work, a skipped test or a swallowed error', () => {

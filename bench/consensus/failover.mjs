@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { programOf } from '../harness/cluster.mjs';
 import { median, quantile, rounded, row } from '../harness/figures.mjs';
 import { compared, peers, startSystems, systems, tuning } from './systems.mjs';

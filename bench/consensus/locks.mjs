@@ -3,9 +3,9 @@
 // --only hand-overs leaves the CPU time out.
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { until } from '../../src/cli/demo/wait.ts';
-import { renewalPauseMs, timetableOf } from '../../src/locks/rules/timetable.ts';
-import { lockTtlMsDefault } from '../../src/wire/lock.ts';
+import { lockTtlMsDefault } from '#base/wire/fleet/lock.ts';
+import { until } from '#cli/demo/wait.ts';
+import { renewalPauseMs, timetableOf } from '#fleet/locks/rules/timetable.ts';
 import { contend, runsIn } from '../../test/e2e/locked-jobs.ts';
 import { programOf, startCluster } from '../harness/cluster.mjs';
 import { cpuSecondsOf } from '../harness/cpu-time.mjs';

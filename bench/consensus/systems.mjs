@@ -3,8 +3,8 @@
 // Sentinels that call it down after our lease. Of each: how long it took from nothing to the first
 // acknowledged write (ours: to a leader that acts), who leads once all is well, and writes as a
 // caller would say them while that one goes.
-import { actingLeader, until } from '../../src/cli/demo/wait.ts';
-import { defaultTiming } from '../../src/consensus/timing.ts';
+import { actingLeader, until } from '#cli/demo/wait.ts';
+import { defaultTiming } from '#cluster/consensus/timing.ts';
 import { agentWrite, settledLeader, startCluster } from '../harness/cluster.mjs';
 import { row } from '../harness/figures.mjs';
 import { createHttpWriter } from '../harness/http-writer.mjs';

@@ -2,7 +2,7 @@
 // flow. The leader is asked to give the lead to another voter, or ended by SIGTERM; the same for all
 // systems, alternating. The same time without either shows what of a gap is the machine's own.
 import { setTimeout as wait } from 'node:timers/promises';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { median, quantile, rounded } from '../harness/figures.mjs';
 import { compared, peers, startSystems, tuning } from './systems.mjs';
 

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { createCluster } from '../../test/e2e/cluster.ts';
 import { peakMegabytesOf } from '../harness/cpu-time.mjs';
 import { median, row } from '../harness/figures.mjs';

@@ -1,6 +1,6 @@
 // Three agents as a system under test of the data-path benchmark. Clients add through the leader.
 import { Pool } from 'undici';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { startCluster, tokenOf } from '../harness/cluster.mjs';
 import { allReporting, allVerified, config, termOf } from '../pins/pins-load.mjs';
 

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { Pool } from 'undici';
-import { until } from '../../src/cli/demo/wait.ts';
-import { writeTar } from '../../src/content/formats/tar-folder.ts';
+import { until } from '#cli/demo/wait.ts';
+import { writeTar } from '#content/ipld/tar-folder.ts';
 import { startCluster, tokenOf } from '../harness/cluster.mjs';
 import { median, row } from '../harness/figures.mjs';
 import { allReporting, config, hourMs, inLanes } from '../pins/pins-load.mjs';

@@ -4,6 +4,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { connect } from '#api/client/connect.ts';
 import {
   actingLeader,
   allThere,
@@ -11,12 +12,11 @@ import {
   settleVoters,
   until,
   votersKnownTo,
-} from '../../src/cli/demo/wait.ts';
-import { demoTiming } from '../../src/cli/demo/workspace.ts';
-import { ExitError } from '../../src/cli/exit-code.ts';
-import { processIo } from '../../src/cli/io.ts';
-import { runProgram } from '../../src/cli/program.ts';
-import { connect } from '../../src/client/connect.ts';
+} from '#cli/demo/wait.ts';
+import { demoTiming } from '#cli/demo/workspace.ts';
+import { ExitError } from '#cli/exit-code.ts';
+import { processIo } from '#cli/io.ts';
+import { runProgram } from '#cli/program.ts';
 import { createCluster } from '../../test/e2e/cluster.ts';
 import { cpuMsSinceStart } from './cpu-time.mjs';
 

@@ -1,7 +1,7 @@
 // How soon another node calls a member failed, after kill -9: ours from the status page of another
 // agent, Serf's from another agent's member list. Ours tells besides when it began to suspect it.
 import { setTimeout as wait } from 'node:timers/promises';
-import { pageOf, until } from '../../src/cli/demo/wait.ts';
+import { pageOf, until } from '#cli/demo/wait.ts';
 import { settledLeader, startFive } from '../harness/cluster.mjs';
 import { median, quantile, rounded, row } from '../harness/figures.mjs';
 import { startSerf } from '../peers/serf.mjs';

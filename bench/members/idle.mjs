@@ -5,7 +5,7 @@
 // With `--only daemons [--count PINS]`, it runs idle-daemons.mjs instead.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { actingLeader, until, votersKnownTo } from '../../src/cli/demo/wait.ts';
+import { actingLeader, until, votersKnownTo } from '#cli/demo/wait.ts';
 import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';

@@ -2,7 +2,7 @@
 // have joined, the members that were called failed meanwhile, and the sockets of a resting leecher.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { createCluster, getJson } from '../../test/e2e/cluster.ts';
 import { cpuSecondsOf, socketsOf } from '../harness/cpu-time.mjs';
 

@@ -4,10 +4,10 @@
  * counters of what gossip sends planted into the bundle.
  */
 import { appendFileSync } from 'node:fs';
-import { createAgent } from '../../src/agent/agent.ts';
-import type { Agent } from '../../src/http/agent.ts';
-import { loadConfig } from '../../src/node/config/config.ts';
-import { machineMonoMs } from '../../src/system/system-clock.ts';
+import { createAgent } from '#agent/agent.ts';
+import type { Agent } from '#api/http/agent.ts';
+import { machineMonoMs } from '#base/system/system-clock.ts';
+import { loadConfig } from '#cluster/config/config.ts';
 
 export interface Planned {
   readonly name: string;

@@ -11,9 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { until } from '../../src/cli/demo/wait.ts';
-import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
-import { machineMonoMs } from '../../src/system/system-clock.ts';
+import { machineMonoMs } from '#base/system/system-clock.ts';
+import { until } from '#cli/demo/wait.ts';
+import { bootstrapMembers } from '#cluster/trust/bootstrap.ts';
 import { programOfCommit, releasedCommits } from '../../test/upgrade/releases.ts';
 import { programOf } from '../harness/cluster.mjs';
 import { socketsOf } from '../harness/cpu-time.mjs';
@@ -48,7 +48,7 @@ const counted = {
         'globalThis.gossipBytes = (globalThis.gossipBytes ?? 0) + data.byteLength; this.rawStream.send(data);',
     },
     {
-      file: 'mesh/mesh.ts',
+      file: 'cluster/mesh/mesh.ts',
       find: 'request: (to, name, body, timeoutMs) => linesTo(to).asker.request(name, body, timeoutMs),',
       replace: `request: async (to, name, body, timeoutMs) => {
         const answer = await linesTo(to).asker.request(name, body, timeoutMs);
@@ -62,7 +62,7 @@ const counted = {
 
 /** Each of thirty agents would take the shared loop's work for its own, and sample it often. */
 const restingSampler = {
-  file: 'node/telemetry/loop-lag.ts',
+  file: 'cluster/telemetry/loop-lag.ts',
   find: 'const busyShare = 0.25;',
   replace: 'const busyShare = 1;',
 };

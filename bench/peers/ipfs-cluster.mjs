@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { daemonBinary } from '../../test/daemons/binaries.ts';
 import { startKubo, startService } from '../../test/daemons/foreign-daemons.ts';
 import { createCluster, getJson } from '../../test/e2e/cluster.ts';

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { createWriter } from '../harness/writer.mjs';
 import { freePorts } from './etcd.mjs';
 

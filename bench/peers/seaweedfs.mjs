@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Agent } from 'undici';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { jsonOf } from '../harness/http-writer.mjs';
 import { inLanes } from '../pins/pins-load.mjs';
 import { freePorts } from './etcd.mjs';

@@ -12,8 +12,8 @@ import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { chromium } from 'playwright-core';
-import { actingLeader, pageOf, until } from '../../src/cli/demo/wait.ts';
-import { rawCode } from '../../src/content/formats/cid-text.ts';
+import { actingLeader, pageOf, until } from '#cli/demo/wait.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
 import { command, startCluster } from '../harness/cluster.mjs';
 import { median, row } from '../harness/figures.mjs';
 import {

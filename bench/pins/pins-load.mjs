@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Pool } from 'undici';
-import { pageOf, until } from '../../src/cli/demo/wait.ts';
+import { pageOf, until } from '#cli/demo/wait.ts';
 import { tokenOf } from '../harness/cluster.mjs';
 import { cpuSecondsOf } from '../harness/cpu-time.mjs';
 

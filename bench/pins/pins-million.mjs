@@ -3,7 +3,7 @@
 // With `--release COMMIT`, that commit has the same pins beside them, and both leaders are asked in
 // turn for the status and for `what-if`.
 import { statSync } from 'node:fs';
-import { actingLeader, asked, pageOf, until } from '../../src/cli/demo/wait.ts';
+import { actingLeader, asked, pageOf, until } from '#cli/demo/wait.ts';
 import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { startCluster } from '../harness/cluster.mjs';
 import { median, quantile, row } from '../harness/figures.mjs';

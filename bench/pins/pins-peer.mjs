@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { until } from '../../src/cli/demo/wait.ts';
+import { until } from '#cli/demo/wait.ts';
 import { startKubo, startService } from '../../test/daemons/foreign-daemons.ts';
 import { startCluster } from '../harness/cluster.mjs';
 import { row } from '../harness/figures.mjs';

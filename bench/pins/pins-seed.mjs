@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
-import { openCatalog } from '../../src/catalog/catalog.ts';
-import { createTables } from '../../src/catalog/tables.ts';
-import { blockKey, cidText, rawCode } from '../../src/content/formats/cid-text.ts';
-import { linkedMark } from '../../src/content/stores/stored-states.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { createTables } from '#cluster/catalog/storage/tables.ts';
+import { blockKey, cidText, rawCode } from '#content/ipld/cid-text.ts';
+import { linkedMark } from '#content/stores/stored-states.ts';
 
 export const blockBytes = 16;
 const fastWrites = 'PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; BEGIN';

@@ -1,7 +1,7 @@
 // Many small pins on three agents (--count, 10,000 by default): how fast they are added and copied,
 // what they cost at rest, and how long a switchover and the repair after a lost node take.
 import { statSync } from 'node:fs';
-import { pageOf, until } from '../../src/cli/demo/wait.ts';
+import { pageOf, until } from '#cli/demo/wait.ts';
 import { startCluster } from '../harness/cluster.mjs';
 import { row } from '../harness/figures.mjs';
 import {

@@ -6,27 +6,32 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { openCatalog } from '../../src/catalog/catalog.ts';
-import { indexSchema } from '../../src/node/config/search-schema.ts';
-import { createEmbedder } from '../../src/search/embed/embedder.ts';
-import { extract } from '../../src/search/extract/extract-text.ts';
-import { findFiles } from '../../src/search/find-files.ts';
-import { catchUp, readPack, unreadPacks } from '../../src/search/local/catch-up.ts';
-import { openIndexDatabase } from '../../src/search/local/database.ts';
-import { createDerive } from '../../src/search/local/derive.ts';
-import { createFileLists } from '../../src/search/local/file-lists.ts';
-import { createPackFeed } from '../../src/search/local/pack-feed.ts';
-import { createVectorSpaces } from '../../src/search/local/vector-spaces.ts';
-import { loadUsearch } from '../../src/search/native/load.ts';
-import { createOpenSearchClient } from '../../src/search/opensearch/client.ts';
-import { createEngine } from '../../src/search/opensearch/engine.ts';
-import { decodePack } from '../../src/search/packs/format.ts';
-import { collectionOf, idOf, putRow } from '../../src/search/plan/rows.ts';
-import { bytesOfVector, floatsOf } from '../../src/search/plan/vectors.ts';
-import { cacheFolder } from '../../src/system/home.ts';
+import { cacheFolder } from '#base/system/home.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { indexSchema } from '#cluster/config/search-schema.ts';
+import { createEmbedder } from '#search/embed/embedder.ts';
+import { extract } from '#search/extract/extract-text.ts';
+import { findFiles } from '#search/find-files.ts';
+import { catchUp, readPack, unreadPacks } from '#search/local/catch-up.ts';
+import { openIndexDatabase } from '#search/local/database.ts';
+import { createDerive } from '#search/local/derive.ts';
+import { createFileLists } from '#search/local/file-lists.ts';
+import { createPackFeed } from '#search/local/pack-feed.ts';
+import { createVectorSpaces } from '#search/local/vector-spaces.ts';
+import { loadUsearch } from '#search/native/load.ts';
+import { createOpenSearchClient } from '#search/opensearch/client.ts';
+import { createEngine } from '#search/opensearch/engine.ts';
+import { decodePack } from '#search/packs/format.ts';
+import { collectionOf, idOf, putRow } from '#search/plan/rows.ts';
+import { bytesOfVector, floatsOf } from '#search/plan/vectors.ts';
 import { createOpenSearch } from '../../test/opensearch/server.ts';
 import { createMemoryPacks } from '../../test/search-conformance/fixture.ts';
-import { cidOf, createLogWriter, pin, sessionA } from '../../test/unit/catalog/log-writer.ts';
+import {
+  cidOf,
+  createLogWriter,
+  pin,
+  sessionA,
+} from '../../test/unit/cluster/catalog/log-writer.ts';
 import { row } from '../harness/figures.mjs';
 import { measure, readCollection } from './collection.mjs';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
 import { pack } from 'tar-stream';
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import { createCluster, until } from '../../test/e2e/cluster.ts';
 import { fetchAsOwner } from '../../test/e2e/owner.ts';
 import { median, quantile, row } from '../harness/figures.mjs';

@@ -1,6 +1,6 @@
 // Retrieval quality and indexing time on a test collection. Each document is added as a file with
 // its own pin, and the queries go to a leecher's HTTP port.
-import { pageOf, until } from '../../src/cli/demo/wait.ts';
+import { pageOf, until } from '#cli/demo/wait.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { row } from '../harness/figures.mjs';
 import { measure, readCollection } from './collection.mjs';

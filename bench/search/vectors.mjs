@@ -3,8 +3,8 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { createPrng } from '../../src/base/prng.ts';
-import { until } from '../../src/cli/demo/wait.ts';
+import { createPrng } from '#base/prng.ts';
+import { until } from '#cli/demo/wait.ts';
 import { command, settledLeader, startCluster } from '../harness/cluster.mjs';
 import { median, row } from '../harness/figures.mjs';
 

@@ -12,7 +12,7 @@ const isOtherCommand = (source, importer) =>
  * A thread keeps the text of its whole script. These large parts share no state with the rest, so
  * an agent that needs one takes it from the main bundle.
  */
-const seldomUsed = new Set(['src/system/undici.ts', 'src/monitoring/notify/mail.ts']);
+const seldomUsed = new Set(['src/base/system/undici.ts', 'src/fleet/monitoring/notify/mail.ts']);
 
 /** The source of each script, and the statements of its loader, which `load` evaluates it in. */
 const scripts = {
@@ -22,7 +22,7 @@ const scripts = {
     loader: (load) => `export const { run } = ${load};`,
   },
   'catalog-worker': {
-    source: 'src/store/catalog-worker.ts',
+    source: 'src/cluster/log/catalog-worker.ts',
     loader: (load) => `${load}; threadScript().saveIfMissing();`,
   },
   'content-worker': {
@@ -63,8 +63,8 @@ async function buildScript(options, name, id, rest) {
 function buildLoader({ entryPoints, outdir, ...options }, name, id) {
   const url = `new URL('${name}-script-${id}.mjs', import.meta.url)`;
   const contents = `
-    import { runThreadScript, threadScript } from './src/system/code-cache.ts';
-    import { endLargeFirstHeap } from './src/system/heap-flags.ts';
+    import { runThreadScript, threadScript } from './src/base/system/code-cache.ts';
+    import { endLargeFirstHeap } from './src/base/system/heap-flags.ts';
     ${scripts[name].loader(`runThreadScript(${url}, '${name}')`)}`;
   return build({
     ...options,

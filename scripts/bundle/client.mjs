@@ -1,11 +1,11 @@
 // Builds what the package exports into dist/client/: one module, and its declarations.
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 
-const entry = 'src/client/index.ts';
+const entry = 'src/api/client/index.ts';
 
 async function declare(root, folder) {
   rmSync(folder, { recursive: true, force: true });
@@ -16,7 +16,11 @@ async function declare(root, folder) {
   for (const name of readdirSync(folder, { recursive: true })) {
     if (!name.endsWith('.d.ts')) continue;
     const file = join(folder, name);
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/(from '\.[^']*)\.ts'/g, "$1.js'"));
+    // The package has no sources, to which the imports that begin with # lead.
+    const text = readFileSync(file, 'utf8')
+      .replaceAll("from '#", `from '${relative(dirname(file), folder)}/`)
+      .replace(/(from '\.[^']*)\.ts'/g, "$1.js'");
+    writeFileSync(file, text);
   }
 }
 

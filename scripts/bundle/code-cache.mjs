@@ -1,4 +1,4 @@
-// Fills the cache of compiled code beside a bundle (src/system/code-cache.ts). Three agents run on
+// Fills the cache of compiled code beside a bundle (src/base/system/code-cache.ts). Three agents run on
 // loopback. The first admits the others, leads, follows and wins a failover, with writes in each role,
 // and then saves what it has compiled. Without the cache a start only takes longer.
 import { spawn } from 'node:child_process';

@@ -3,7 +3,7 @@
 // leaves that out. An offline build takes and packs those of all platforms.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { allParts, onnxruntimeParts, thisPlatform } from '../../src/search/native/pins.ts';
+import { allParts, onnxruntimeParts, thisPlatform } from '#search/native/pins.ts';
 
 const packages = [
   'onnxruntime-node',

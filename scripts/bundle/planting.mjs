@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { plant } from '../../src/sim/bugs/bugs.ts';
+import { plant } from '../../test/sim/bugs/bugs.ts';
 
 const src = join(dirname(fileURLToPath(import.meta.url)), '../../src');
 

@@ -10,7 +10,9 @@ export function restFromMain(root, metafile, isLeftOut) {
     name: 'rest-from-main',
     setup: (b) =>
       b.onResolve({ filter: /\.ts$/ }, ({ path, kind, resolveDir, importer }) => {
-        const source = relative(root, join(resolveDir, path));
+        const source = path.startsWith('#')
+          ? `src/${path.slice(1)}`
+          : relative(root, join(resolveDir, path));
         if (kind !== 'dynamic-import' || !isLeftOut(source, importer)) return null;
         if (!chunks.has(source)) throw new Error(`the main bundle has no chunk for ${source}`);
         return { path: `./${chunks.get(source)}`, external: true };

@@ -2,7 +2,7 @@
 // thread writes its cache once the file in BELLWETHER_SAVE_REQUEST exists.
 import { existsSync } from 'node:fs';
 import v8 from 'node:v8';
-import { threadScript } from '../../src/system/code-cache.ts';
+import { threadScript } from '#base/system/code-cache.ts';
 
 // V8 marks the cache with its current flags, and a start accepts it only with the first ones.
 v8.setFlagsFromString = () => undefined;

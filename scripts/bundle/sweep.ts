@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { findProcesses } from '../../src/daemons/proc.ts';
+import { findProcesses } from '#daemons/proc.ts';
 
 /** Whether an agent runs on this machine, of whatever build. */
 export async function agentRuns(): Promise<boolean> {

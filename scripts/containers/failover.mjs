@@ -6,10 +6,10 @@ import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { demoPartsOf } from '../../src/cli/demo/content.ts';
-import { failoverHolds, performFailover } from '../../src/cli/demo/failover-script.ts';
-import { actingLeader, settleVoters, until } from '../../src/cli/demo/wait.ts';
-import { connect } from '../../src/client/connect.ts';
+import { connect } from '#api/client/connect.ts';
+import { demoPartsOf } from '#cli/demo/content.ts';
+import { failoverHolds, performFailover } from '#cli/demo/failover-script.ts';
+import { actingLeader, settleVoters, until } from '#cli/demo/wait.ts';
 
 const run = promisify(execFile);
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '../..');

@@ -1,13 +1,13 @@
 /** Generates docs/cli.md from the command definitions: `npm run docs`. A test keeps it current. */
 import { writeFileSync } from 'node:fs';
 import { Command, type Option } from 'commander';
-import { watchFlags } from '../../src/cli/act.ts';
-import { withConnection } from '../../src/cli/connection.ts';
-import { type ExitName, exitCodes } from '../../src/cli/exit-code.ts';
-import { commandsIn, fullNameOf as nameOf } from '../../src/cli/help.ts';
-import { topics } from '../../src/cli/help-texts.ts';
-import { processIo } from '../../src/cli/io.ts';
-import { createProgram } from '../../src/cli/program.ts';
+import { watchFlags } from '#cli/act.ts';
+import { withConnection } from '#cli/connection.ts';
+import { type ExitName, exitCodes } from '#cli/exit-code.ts';
+import { commandsIn, fullNameOf as nameOf } from '#cli/help.ts';
+import { topics } from '#cli/help-texts.ts';
+import { processIo } from '#cli/io.ts';
+import { createProgram } from '#cli/program.ts';
 
 const exitMeanings: Readonly<Record<ExitName, string>> = {
   ok: 'success',

@@ -1,7 +1,7 @@
 /** Makes a man page for the program and for each of its commands, from their own help. */
 import type { Command } from 'commander';
-import { processIo } from '../../src/cli/io.ts';
-import { createProgram } from '../../src/cli/program.ts';
+import { processIo } from '#cli/io.ts';
+import { createProgram } from '#cli/program.ts';
 
 const escaped = (text: string): string =>
   text

@@ -5,20 +5,20 @@
  */
 
 import { join } from 'node:path';
-import type { Ms } from '../base/brand.ts';
-import { createNetworkService } from '../content/transfer/network/network-service.ts';
-import { serveEdits } from '../names/edit-rpc.ts';
-import { serveS3Seed } from '../node/access/s3-seed.ts';
-import type { Config } from '../node/config/config.ts';
-import { readDaemonsRecord } from '../node/config/daemons-record.ts';
-import { recordAgentUrl } from '../node/datadir/agent-url.ts';
-import { startCatalogChecks } from '../node/replica/catalog-check.ts';
-import { startTracing } from '../node/telemetry/start-tracing.ts';
-import { bestGatewayOf, type PublicAddress } from '../publish/address.ts';
-import { openEventStore } from '../store/event-store.ts';
-import { registerLoop } from '../system/loop-registry.ts';
-import { version } from '../system/version.ts';
-import { pushedMembersMax } from '../wire/gossip-pace.ts';
+import type { Ms } from '#base/brand.ts';
+import { registerLoop } from '#base/system/loop-registry.ts';
+import { version } from '#base/system/version.ts';
+import { pushedMembersMax } from '#base/wire/cluster/gossip-pace.ts';
+import { serveS3Seed } from '#cluster/access/s3-seed.ts';
+import type { Config } from '#cluster/config/config.ts';
+import { readDaemonsRecord } from '#cluster/config/daemons-record.ts';
+import { recordAgentUrl } from '#cluster/datadir/agent-url.ts';
+import { openEventStore } from '#cluster/log/event-store.ts';
+import { startCatalogChecks } from '#cluster/replica/catalog-check.ts';
+import { startTracing } from '#cluster/telemetry/start-tracing.ts';
+import { createNetworkService } from '#content/transfer/network/network-service.ts';
+import { serveEdits } from '#files/names/edit-rpc.ts';
+import { bestGatewayOf, type PublicAddress } from '#files/publish/address.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
 import { type Context, createContext } from './context.ts';
 import { createFacade } from './facade.ts';

@@ -1,14 +1,14 @@
 /** The agent as the program that runs it sees it. The APIs get only `Agent`. */
 
-import type { ConfigFile } from '../daemons/edited-options.ts';
-import type { Agent } from '../http/agent.ts';
-import type { NameDeps } from '../names/api.ts';
-import type { TlsCredentials } from '../node/access/tls-files.ts';
-import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
-import type { EpochOrder } from '../operations/recovery/recovery.ts';
-import type { UpdateHooks } from '../operations/update/api.ts';
-import type { PublicAddress } from '../publish/address.ts';
-import type { StatusPage } from '../status/status-document.ts';
+import type { Agent } from '#api/http/agent.ts';
+import type { TlsCredentials } from '#cluster/access/tls-files.ts';
+import type { DiskRecovery } from '#cluster/replica/disk-recovery.ts';
+import type { ConfigFile } from '#daemons/edited-options.ts';
+import type { NameDeps } from '#files/names/api.ts';
+import type { PublicAddress } from '#files/publish/address.ts';
+import type { EpochOrder } from '#fleet/operations/recovery/recovery.ts';
+import type { UpdateHooks } from '#fleet/operations/update/api.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 
 export interface AgentControls {
   /** Resolves once this node has joined. After a failure the caller must still call `stop`. */

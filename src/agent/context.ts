@@ -1,22 +1,22 @@
 /** What every part of an agent shares: configuration, data folder, clock, telemetry and state. */
 import type { Logger } from 'pino';
-import type { Ms } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import { asAgentError } from '../base/error.ts';
-import type { Finding } from '../health/rules/score.ts';
-import type { NameDeps } from '../names/api.ts';
-import { createLiveConfig, type LiveConfig } from '../node/config/cluster-settings.ts';
-import type { Config } from '../node/config/config.ts';
-import { type DataFolder, openDataFolder } from '../node/datadir/data-folder.ts';
-import { createEventLog, type EventLog } from '../node/telemetry/event-log.ts';
-import { createFailureLog } from '../node/telemetry/failure-log.ts';
-import { createAgentLog } from '../node/telemetry/logger.ts';
-import { type AgentMetrics, createMetrics } from '../node/telemetry/metrics.ts';
-import type { PublicAddress } from '../publish/address.ts';
-import { createFileFindings, type FileFindings } from '../status/file-findings.ts';
-import type { StatusPage } from '../status/status-document.ts';
-import { createSystemClock } from '../system/system-clock.ts';
-import type { EmitEvent } from '../wire/event.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import { asAgentError } from '#base/error.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import { createLiveConfig, type LiveConfig } from '#cluster/config/cluster-settings.ts';
+import type { Config } from '#cluster/config/config.ts';
+import { type DataFolder, openDataFolder } from '#cluster/datadir/data-folder.ts';
+import type { Finding } from '#cluster/health/rules/score.ts';
+import { createEventLog, type EventLog } from '#cluster/telemetry/event-log.ts';
+import { createFailureLog } from '#cluster/telemetry/failure-log.ts';
+import { createAgentLog } from '#cluster/telemetry/logger.ts';
+import { type AgentMetrics, createMetrics } from '#cluster/telemetry/metrics.ts';
+import type { NameDeps } from '#files/names/api.ts';
+import type { PublicAddress } from '#files/publish/address.ts';
+import { createFileFindings, type FileFindings } from '#fleet/status/file-findings.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import type { AgentOptions } from './api.ts';
 
 export interface AgentState {

@@ -1,7 +1,7 @@
 /** What the step machine that edits names reads from this node, and how it reaches the others. */
 
-import type { EditPorts } from '../names/api.ts';
-import { createEditRpcCalls } from '../names/edit-rpc.ts';
+import type { EditPorts } from '#files/names/api.ts';
+import { createEditRpcCalls } from '#files/names/edit-rpc.ts';
 import type { Context } from './context.ts';
 import { started } from './parts.ts';
 import type { Services } from './services.ts';

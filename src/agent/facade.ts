@@ -1,12 +1,12 @@
 /** Passes each call of an API or an operation to the service that owns it. */
-import { present } from '../base/assert.ts';
-import type { Ms } from '../base/brand.ts';
-import { forwardReads } from '../content/forward-reads.ts';
-import { createConfirm } from '../node/replica/confirmations.ts';
-import { createRecovery } from '../operations/recovery/recovery.ts';
-import type { Replication } from '../replication/api.ts';
-import type { Readiness } from '../status/mode.ts';
-import type { NodeView } from '../status/node-view.ts';
+import { present } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import { createConfirm } from '#cluster/replica/confirmations.ts';
+import { forwardReads } from '#content/forward-reads.ts';
+import { createRecovery } from '#fleet/operations/recovery/recovery.ts';
+import type { Readiness } from '#fleet/status/mode.ts';
+import type { NodeView } from '#fleet/status/node-view.ts';
+import type { Replication } from '#replication/api.ts';
 import type { Facade } from './api.ts';
 import type { Context } from './context.ts';
 import { editPortsOf } from './edit-ports.ts';

@@ -1,5 +1,5 @@
 /** The parts of an agent, and how they start in order and stop in reverse. */
-import { assert } from '../base/assert.ts';
+import { assert } from '#base/assert.ts';
 
 export interface Part {
   readonly start?: () => unknown;

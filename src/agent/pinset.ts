@@ -1,19 +1,19 @@
 /** Assembles the features that work with content, and runs their rounds. */
 import type { Logger } from 'pino';
-import { createBackups } from '../backup/feature.ts';
-import { present } from '../base/assert.ts';
-import type { LogIndex, Ms } from '../base/brand.ts';
-import { asAgentError } from '../base/error.ts';
-import type { NetworkService } from '../content/transfer/network/network-service.ts';
-import type { NameDeps } from '../names/api.ts';
-import { createNames } from '../names/feature.ts';
-import { createPins } from '../pins/feature.ts';
-import type { Round } from '../pins/rounds.ts';
-import { createAnnouncer } from '../publish/announcer.ts';
-import { createPublishing } from '../publish/feature.ts';
-import { watchPrivateKubo } from '../publish/private-kubo.ts';
-import { createS3 } from '../s3/feature.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
+import { present } from '#base/assert.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { NetworkService } from '#content/transfer/network/network-service.ts';
+import { createBackups } from '#files/backup/feature.ts';
+import { createS3 } from '#files/buckets/feature.ts';
+import type { NameDeps } from '#files/names/api.ts';
+import { createNames } from '#files/names/feature.ts';
+import { createPins } from '#files/pins/feature.ts';
+import type { Round } from '#files/pins/rounds.ts';
+import { createAnnouncer } from '#files/publish/announcer.ts';
+import { createPublishing } from '#files/publish/feature.ts';
+import { watchPrivateKubo } from '#files/publish/private-kubo.ts';
 
 export interface PinsetOptions {
   /** The trustless gateways that may be asked for IPNS records. */
@@ -28,7 +28,9 @@ export interface PinsetOptions {
   };
   /** Whether kubo has left the public IPFS network without a line that says so. */
   readonly kuboWasPublic?: boolean;
-  /** Gets the loops' internal errors. Others count only if they last (system/loop-registry.ts). */
+  /**
+   * Gets the loops' internal errors. Others count only if they last (base/system/loop-registry.ts).
+   */
   readonly onBug: (what: string, error: unknown) => void;
 }
 

@@ -3,39 +3,39 @@
  * A service reads one that starts before it with `started`, and any other with `current`.
  */
 
-import type { Ms } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
-import type { NodeContent } from '../content/api.ts';
-import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
-import { type AskDaemons, startDaemonRelay } from '../fleet/daemon-relay.ts';
-import { createDaemonServices, type DaemonServices } from '../fleet/daemon-services.ts';
-import { type Filecoin, startFilecoin } from '../fleet/filecoin/filecoin.ts';
-import type { HealthWatch } from '../health/api.ts';
-import { startHealth } from '../health/start-health.ts';
-import { type Locks, startLocks } from '../locks/locks.ts';
-import { createGossipedFigures } from '../monitoring/figures.ts';
-import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
-import { announcedOf } from '../monitoring/notify/receivers.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { firstRecordMs } from '#base/wire/cluster/gossip-pace.ts';
 import {
   createAccessServices,
   type RunningAccessServices,
-} from '../node/access/access-services.ts';
-import { announce, announceAgainMs } from '../node/announce.ts';
-import { setupOf } from '../node/config/setup.ts';
-import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts';
-import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
-import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import { createFallback, keepsDaemonsOpen } from '../operations/update/fallback.ts';
-import { createFeatureGate, type FeatureGate } from '../operations/update/feature-gate.ts';
-import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
-import type { Replication } from '../replication/api.ts';
-import { createReplication } from '../replication/replication.ts';
-import { type Search, startSearch } from '../search/search.ts';
-import { createMemberRelay, type MemberRelay } from '../status/member-relay.ts';
-import { leaderlessReason } from '../status/mode.ts';
-import { createNodeView, type NodeView } from '../status/node-view.ts';
-import type { Command } from '../wire/command.ts';
-import { firstRecordMs } from '../wire/gossip-pace.ts';
+} from '#cluster/access/access-services.ts';
+import { setupOf } from '#cluster/config/setup.ts';
+import type { HealthWatch } from '#cluster/health/api.ts';
+import { startHealth } from '#cluster/health/start-health.ts';
+import { announce, announceAgainMs } from '#cluster/node/announce.ts';
+import { createNodeStarter, type Node, type NodeStarter } from '#cluster/node/node.ts';
+import { createConsensusEventSink } from '#cluster/replica/consensus-events.ts';
+import type { NodeContent } from '#content/api.ts';
+import { createFetchLog } from '#content/transfer/network/fetch-log.ts';
+import { type AskDaemons, startDaemonRelay } from '#fleet/daemons/daemon-relay.ts';
+import { createDaemonServices, type DaemonServices } from '#fleet/daemons/daemon-services.ts';
+import { type Filecoin, startFilecoin } from '#fleet/filecoin/filecoin.ts';
+import { type Locks, startLocks } from '#fleet/locks/locks.ts';
+import { createGossipedFigures } from '#fleet/monitoring/figures.ts';
+import { type RunningMonitoring, startMonitoring } from '#fleet/monitoring/monitoring.ts';
+import { announcedOf } from '#fleet/monitoring/notify/receivers.ts';
+import { createMaintenance, type Maintenance } from '#fleet/operations/maintenance.ts';
+import { createFallback, keepsDaemonsOpen } from '#fleet/operations/update/fallback.ts';
+import { createFeatureGate, type FeatureGate } from '#fleet/operations/update/feature-gate.ts';
+import { createWhatIf, type WhatIf } from '#fleet/operations/what-if.ts';
+import { createMemberRelay, type MemberRelay } from '#fleet/status/member-relay.ts';
+import { leaderlessReason } from '#fleet/status/mode.ts';
+import { createNodeView, type NodeView } from '#fleet/status/node-view.ts';
+import type { Replication } from '#replication/api.ts';
+import { createReplication } from '#replication/replication.ts';
+import { type Search, startSearch } from '#search/search.ts';
 import { engineEvents } from './content/engine-events.ts';
 import { createNodeContent } from './content/node-content.ts';
 import type { Context } from './context.ts';

@@ -1,6 +1,6 @@
 /** Gives the commands that call an agent their client, their common options and `--watch`. */
 import type { Command } from 'commander';
-import { type Client, ClientError } from '../client/index.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
 import type { Act, Run } from './command.ts';
 import { type ConnectionOptions, clientOf, reportError, withConnection } from './connection.ts';
 import { exitCodes } from './exit-code.ts';

@@ -9,9 +9,9 @@ import { createWriteStream, statSync } from 'node:fs';
 import { readdir, rm, utimes } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { systemCode } from '../base/error.ts';
-import { systemReason } from '../base/system-reason.ts';
-import { withTempFiles } from '../system/temp-files.ts';
+import { systemCode } from '#base/error.ts';
+import { withTempFiles } from '#base/system/temp-files.ts';
+import { systemReason } from '#base/system-reason.ts';
 import { ExitError } from './exit-code.ts';
 
 /** A running write touches its temporary regularly, so an older one is a leftover. */

@@ -1,5 +1,5 @@
 /** What every command is written against. */
-import type { Client } from '../client/index.ts';
+import type { Client } from '#api/client/index.ts';
 import type { Io } from './io.ts';
 
 export interface Context {

@@ -4,10 +4,10 @@
  */
 import tab from '@bomb.sh/tab/commander';
 import { type Command, type Option, Command as Parser } from 'commander';
-import type { Client } from '../client/index.ts';
-import { within } from '../system/deadline.ts';
-import { daemonTypes } from '../wire/enums.ts';
-import { roles } from '../wire/member.ts';
+import type { Client } from '#api/client/index.ts';
+import { within } from '#base/system/deadline.ts';
+import { roles } from '#base/wire/cluster/member.ts';
+import { daemonTypes } from '#base/wire/enums.ts';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.ts';
 import type { Io } from './io.ts';
 

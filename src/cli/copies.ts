@@ -3,11 +3,18 @@
  * `--no-wait` on, shows the progress of a long wait, and says when the cluster is too small.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { AgentError, withoutCode } from '../base/error.ts';
-import { listOf, plural } from '../base/words.ts';
-import type { AddedContent, Client, FreshPin, InputOf, Pin, PinWritten } from '../client/index.ts';
-import { supports } from '../wire/features.ts';
-import { everywhereMax } from '../wire/pin-rule.ts';
+import type {
+  AddedContent,
+  Client,
+  FreshPin,
+  InputOf,
+  Pin,
+  PinWritten,
+} from '#api/client/index.ts';
+import { AgentError, withoutCode } from '#base/error.ts';
+import { everywhereMax } from '#base/wire/files/pin-rule.ts';
+import { supports } from '#base/wire/releases.ts';
+import { listOf, plural } from '#base/words.ts';
 import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';

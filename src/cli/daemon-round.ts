@@ -2,13 +2,14 @@
  * Works on one daemon of every member, one machine at a time, and ends at the first failure. Those
  * that do not serve go first, so repeating a failed round takes no further daemon down.
  */
-import { AgentError } from '../base/error.ts';
-import { plural } from '../base/words.ts';
-import type { Daemon } from '../client/index.ts';
-import type { DaemonView } from '../daemons/api.ts';
-import { readinessOf } from '../daemons/readiness.ts';
-import { askFleet, type MemberDaemons, whyNotRunning } from '../status/fleet-daemons.ts';
-import { daemonStateText } from '../wording/daemon-text.ts';
+
+import type { Daemon } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { daemonStateText } from '#base/wording/daemon-text.ts';
+import { plural } from '#base/words.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import { readinessOf } from '#daemons/readiness.ts';
+import { askFleet, type MemberDaemons, whyNotRunning } from '#fleet/status/fleet-daemons.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { clean, firstOf } from './table.ts';

@@ -1,5 +1,5 @@
 /** The exit codes. Scripts depend on these numbers, so their meanings never change. */
-import type { ErrorCode } from '../base/error.ts';
+import type { ErrorCode } from '#base/error.ts';
 
 export const exitCodes = {
   ok: 0,

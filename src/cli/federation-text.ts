@@ -1,8 +1,8 @@
 /** The lines of `status` about ipfs-cluster's pinset and its followers. */
 
-import type { Ms } from '../base/brand.ts';
-import { plural, sizeOf, spanOf } from '../base/words.ts';
-import type { Status } from '../client/index.ts';
+import type { Status } from '#api/client/index.ts';
+import type { Ms } from '#base/brand.ts';
+import { plural, sizeOf, spanOf } from '#base/words.ts';
 import { clean } from './table.ts';
 
 type Federation = Pick<NonNullable<Status['federation']>, 'mirror' | 'followers'>;

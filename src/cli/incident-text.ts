@@ -1,5 +1,5 @@
 /** The incidents of the status document, as they head `status`, `top` and `doctor`. */
-import type { Client, Status } from '../client/index.ts';
+import type { Client, Status } from '#api/client/index.ts';
 import { clean } from './table.ts';
 import { labelled, paint } from './terminal.ts';
 

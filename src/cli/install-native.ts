@@ -3,10 +3,10 @@
  * leaves exactly that platform's native binaries beside the bundle.
  */
 import { rm } from 'node:fs/promises';
-import { errorText } from '../base/error.ts';
-import { complete } from '../search/native/binaries.ts';
-import { packagedFolder } from '../search/native/load.ts';
-import { allParts, onnxruntimeParts, usearchParts } from '../search/native/pins.ts';
+import { errorText } from '#base/error.ts';
+import { complete } from '#search/native/binaries.ts';
+import { packagedFolder } from '#search/native/load.ts';
+import { allParts, onnxruntimeParts, usearchParts } from '#search/native/pins.ts';
 
 const { argv, env } = process;
 const platform = argv[2] ?? '';

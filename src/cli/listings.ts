@@ -3,7 +3,6 @@
  * too large or its release too early, that is done here from the whole listing.
  */
 import { json } from 'node:stream/consumers';
-import { byNameKey, nameKeyOf } from '../base/name-order.ts';
 import {
   type Client,
   ClientError,
@@ -11,7 +10,8 @@ import {
   type FileEntry,
   type FilePage,
   type InputOf,
-} from '../client/index.ts';
+} from '#api/client/index.ts';
+import { byNameKey, nameKeyOf } from '#base/name-order.ts';
 import { ExitError } from './exit-code.ts';
 import { contentAt, type Place, readAt } from './pin-name.ts';
 

@@ -20,7 +20,7 @@ async function startAnew(): Promise<void> {
   const { env, execPath, execArgv, argv, platform } = process;
   const isSet = env.MALLOC_MMAP_THRESHOLD_ !== undefined;
   if (isSet || platform !== 'linux' || !runsAgent || !process.execve) return;
-  const { agentNodeFlags } = await import('../system/heap-flags.ts');
+  const { agentNodeFlags } = await import('#base/system/heap-flags.ts');
   // An update passes the flags of the earlier program on.
   const added = agentNodeFlags().filter((flag) => !execArgv.includes(flag));
   const settings = { MALLOC_ARENA_MAX: '2', ...env, MALLOC_MMAP_THRESHOLD_: '131072' };
@@ -52,10 +52,10 @@ async function loadBundle(name: string): Promise<typeof import('./run.ts')> {
 
 async function load(): Promise<typeof import('./run.ts')> {
   if (quick.test(process.argv[2] ?? '')) return loadBundle('quick');
-  const { leaveRoomForBuffers, setFirstHeapFlags } = await import('../system/heap-flags.ts');
+  const { leaveRoomForBuffers, setFirstHeapFlags } = await import('#base/system/heap-flags.ts');
   setFirstHeapFlags(runsAgent);
   if (streaming.test(process.argv[2] ?? '')) {
-    const { limitYoungGeneration } = await import('../system/young-generation.ts');
+    const { limitYoungGeneration } = await import('#base/system/young-generation.ts');
     limitYoungGeneration({ startsBusy: true });
     leaveRoomForBuffers();
   }

@@ -1,8 +1,8 @@
 /** The options with which `name set` limits a name's size and the age of its versions. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseSize } from '../base/units.ts';
-import { sizeOf, spanOf } from '../base/words.ts';
-import type { NameWritten } from '../client/index.ts';
+import type { NameWritten } from '#api/client/index.ts';
+import { parseSize } from '#base/units.ts';
+import { sizeOf, spanOf } from '#base/words.ts';
 import type { Context } from './command.ts';
 import { durationMsOrNever } from './option-values.ts';
 

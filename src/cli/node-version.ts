@@ -1,5 +1,5 @@
 /** The supported platforms and Node versions. */
-import { isOlder } from '../base/version-order.ts';
+import { isOlder } from '#base/version-order.ts';
 
 /** Why the program does not run on a platform; null if it does. */
 export function platformRefusal(os: string, cpu: string): string | null {

@@ -1,6 +1,6 @@
 /** Parsers for option values. When one throws, commander names the option and the value. */
 import { InvalidArgumentError } from 'commander';
-import { parseDuration, parseSize } from '../base/units.ts';
+import { parseDuration, parseSize } from '#base/units.ts';
 
 export function parseWholeNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);

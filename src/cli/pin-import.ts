@@ -1,10 +1,10 @@
 /** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
 
 import { createReadStream } from 'node:fs';
-import { AgentError, systemCode } from '../base/error.ts';
-import { systemReason } from '../base/system-reason.ts';
-import { plural } from '../base/words.ts';
-import { peek, unpacked } from '../system/byte-streams.ts';
+import { AgentError, systemCode } from '#base/error.ts';
+import { peek, unpacked } from '#base/system/byte-streams.ts';
+import { systemReason } from '#base/system-reason.ts';
+import { plural } from '#base/words.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { asUtf8, linesOf } from './lines.ts';

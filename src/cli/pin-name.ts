@@ -1,11 +1,11 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 
-import { didYouMean } from '../base/suggest.ts';
-import { plural } from '../base/words.ts';
-import { type Client, ClientError, type Download, type FilePage } from '../client/index.ts';
-import { cidReferenceOf } from '../content/formats/cid-reference.ts';
-import type { VersionReference } from '../content/formats/name-reference.ts';
-import { isName, isNameReference } from '../content/formats/name-reference.ts';
+import { type Client, ClientError, type Download, type FilePage } from '#api/client/index.ts';
+import { didYouMean } from '#base/suggest.ts';
+import { plural } from '#base/words.ts';
+import { cidReferenceOf } from '#content/ipld/cid-reference.ts';
+import type { VersionReference } from '#content/ipld/name-reference.ts';
+import { isName, isNameReference } from '#content/ipld/name-reference.ts';
 import { nullIfMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';

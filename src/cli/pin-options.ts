@@ -1,6 +1,6 @@
 /** The options that the commands which make pins share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { listOf } from '../node/config/as-typed.ts';
+import { listOf } from '#cluster/config/as-typed.ts';
 import { parseWholeNumber, repeated, waitMs } from './option-values.ts';
 
 /** An empty term, as from an unset shell variable, would remove the rule. */

@@ -1,8 +1,8 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 
 import { Command, CommanderError } from 'commander';
-import { expandHome } from '../system/home.ts';
-import { version } from '../system/version.ts';
+import { expandHome } from '#base/system/home.ts';
+import { version } from '#base/system/version.ts';
 import type { Run } from './command.ts';
 import { addCommands, hasModule } from './command-modules.ts';
 import { exitCodes } from './exit-code.ts';

@@ -6,14 +6,14 @@
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { basename, dirname, join, normalize, resolve } from 'node:path';
 import type { Command } from 'commander';
+import { isList, spellingsOf } from '#base/system/exclude.ts';
 import {
   type Examined,
   scannedBytes,
   secretIn,
   suspectsAmong,
   suspectsText,
-} from '../publish/secrets.ts';
-import { isList, spellingsOf } from '../system/exclude.ts';
+} from '#files/publish/secrets.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import type { Tree } from './local-tree.ts';

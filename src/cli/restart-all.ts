@@ -1,9 +1,9 @@
 /** `daemon restart TYPE --all`: each machine's turn ends when its daemon serves again. */
 
-import { AgentError, errorText } from '../base/error.ts';
-import type { Client, Daemon } from '../client/index.ts';
-import { actMsMax } from '../wire/daemon-message.ts';
-import { daemonTitle, oldOptionsText } from '../wording/daemon-text.ts';
+import type { Client, Daemon } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { actMsMax } from '#base/wire/fleet/daemon-message.ts';
+import { daemonTitle, oldOptionsText } from '#base/wording/daemon-text.ts';
 import { explainFailure } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';

@@ -5,7 +5,7 @@ import {
   attributeHeaders,
   mtimePattern,
   safeMode,
-} from '../content/formats/attributes.ts';
+} from '#content/ipld/attributes.ts';
 
 export function attributesInHeaders(headers: Readonly<Record<string, unknown>>): Attributes {
   const mode = `${headers[attributeHeaders.mode]}`;

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { runExecutable, tryRun } from '../system/run.ts';
+import { runExecutable, tryRun } from '#base/system/run.ts';
 import { ExitError } from './exit-code.ts';
 
 export interface ServiceUser {

@@ -1,6 +1,7 @@
 /** What `leave`, `forget` and `revoke` take and say about the removed machine's keys and copies. */
-import { plural } from '../base/words.ts';
-import type { KeyRotation } from '../client/index.ts';
+
+import type { KeyRotation } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
 import type { Context } from './command.ts';
 import { programText } from './program-name.ts';
 

@@ -2,7 +2,7 @@
  * Counts one signal once. `timeout` and a closing terminal each deliver one stop twice: to the
  * process, and to its group. Node does not tell the sender.
  */
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 const echoMsMax: Ms = 1000;
 

@@ -1,7 +1,7 @@
 /** The options with which `sync` and `name set` configure a site, and the notes on its rules. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { asciiDomain, isSiteDomain, takesDomain } from '../wire/domain.ts';
-import { previousFilesDaysMax, previousFilesMsMax } from '../wire/previous-files.ts';
+import { asciiDomain, isSiteDomain, takesDomain } from '#base/wire/files/domain.ts';
+import { previousFilesDaysMax, previousFilesMsMax } from '#base/wire/files/previous-files.ts';
 import type { Context } from './command.ts';
 import { waitMs } from './option-values.ts';
 import { clean } from './table.ts';

@@ -5,8 +5,8 @@
 import { type BigIntStats, constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
-import { systemCode } from '../base/error.ts';
-import { systemReason } from '../base/system-reason.ts';
+import { systemCode } from '#base/error.ts';
+import { systemReason } from '#base/system-reason.ts';
 import { ExitError } from './exit-code.ts';
 
 const chunkBytes = 256 * 1024;

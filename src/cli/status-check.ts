@@ -1,8 +1,9 @@
 /** `status --check`: one line and an exit code, as Nagios and its successors expect of a check. */
-import { errorText } from '../base/error.ts';
-import { plural } from '../base/words.ts';
-import type { Status } from '../client/index.ts';
-import { degradedReasonText } from '../wording/health-text.ts';
+
+import type { Status } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { degradedReasonText } from '#base/wording/health-text.ts';
+import { plural } from '#base/words.ts';
 import { explainFailure } from './client/failure.ts';
 import { clean } from './table.ts';
 

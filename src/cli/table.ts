@@ -4,7 +4,7 @@
  */
 import { columns, labelled, linesWithin, widthOf } from './terminal.ts';
 
-export { sizeOf } from '../base/words.ts';
+export { sizeOf } from '#base/words.ts';
 
 const unprintable = /\p{Cc}|\p{Cf}/gu;
 

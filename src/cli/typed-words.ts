@@ -1,6 +1,6 @@
 /** Puts what the user typed into an agent's error, which knows only fields and CIDs. */
 import type { Command } from 'commander';
-import { staleAdvice } from '../base/stale-reads.ts';
+import { staleAdvice } from '#base/stale-reads.ts';
 
 const refusedField = /^(?:body|query)\.(\w+)(?=:)/;
 const refusedArgument = /^path\.\w+: got "(.*?)"\./;

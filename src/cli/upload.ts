@@ -1,8 +1,8 @@
 /** Streams a local file or folder to an agent; used by `add` and the demo. */
 
 import { basename, resolve } from 'node:path';
-import type { Client, InputOf } from '../client/index.ts';
-import { carType } from '../content/formats/media-type.ts';
+import type { Client, InputOf } from '#api/client/index.ts';
+import { carType } from '#content/ipld/media-type.ts';
 import type { WaitFields } from './copies.ts';
 import { countBytes, readLocalFile, type Tree, tarOfFiles, tarOfLocalTree } from './local-tree.ts';
 import type { RuleFields } from './pin-options.ts';

@@ -1,7 +1,7 @@
 /** The wallets of a Filecoin node, as `daemon status` shows them. */
 import { z } from 'zod';
-import type { Daemon } from '../client/index.ts';
-import { walletsMax } from '../daemons/lotus/lotus-probe.ts';
+import type { Daemon } from '#api/client/index.ts';
+import { walletsMax } from '#daemons/lotus/lotus-probe.ts';
 
 const walletsSchema = z.array(
   z.object({ address: z.string(), balance: z.string(), default: z.boolean() }),

@@ -1,6 +1,6 @@
 /** Repeats a listing until it is interrupted. A failed round is shown, and the next one follows. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { reportError } from './connection.ts';
 import { exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';

@@ -4,12 +4,21 @@
  */
 
 import type { CID } from 'multiformats/cid';
-import { present } from '../base/assert.ts';
-import type { CidText } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
+import { present } from '#base/assert.ts';
+import type { CidText } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
 import type { ContentEngine, CopyTo, LeasedDag, PinStatus, SmallFile, StoredItem } from './api.ts';
-import type { BlockLoader, Supply } from './formats/car-file.ts';
-import { readWholeCar } from './formats/car-import.ts';
+import type { AddedRoots } from './copies/added-roots.ts';
+import { completeNewPin, completePin } from './copies/complete-pin.ts';
+import { type DagTrace, traceAndRecord } from './copies/dag-trace.ts';
+import type { LeaseTable } from './copies/lease-table.ts';
+import { firstLostBlock } from './copies/lost-block.ts';
+import type { PinRunner } from './copies/pin-runner.ts';
+import { type PinRow, type PinTable, pinStatusOf } from './copies/pin-table.ts';
+import type { SmallPins } from './copies/small-pins.ts';
+import type { VerifiedBlocks } from './copies/verified-blocks.ts';
+import type { BlockLoader, Supply } from './ipld/car-file.ts';
+import { readWholeCar } from './ipld/car-import.ts';
 import {
   type BlockKey,
   blockKey,
@@ -17,19 +26,10 @@ import {
   cidText,
   matchesKey,
   parseCid,
-} from './formats/cid-text.ts';
-import type { PutBlock } from './formats/file-nodes.ts';
-import { type ImportProfile, isOneRawBlock } from './formats/import-profile.ts';
-import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
-import type { AddedRoots } from './pins/added-roots.ts';
-import { completeNewPin, completePin } from './pins/complete-pin.ts';
-import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
-import type { LeaseTable } from './pins/lease-table.ts';
-import { firstLostBlock } from './pins/lost-block.ts';
-import type { PinRunner } from './pins/pin-runner.ts';
-import { type PinRow, type PinTable, pinStatusOf } from './pins/pin-table.ts';
-import type { SmallPins } from './pins/small-pins.ts';
-import type { VerifiedBlocks } from './pins/verified-blocks.ts';
+} from './ipld/cid-text.ts';
+import type { PutBlock } from './ipld/file-nodes.ts';
+import { type ImportProfile, isOneRawBlock } from './ipld/import-profile.ts';
+import { type Imported, importSmallFile, importUnixfs } from './ipld/unixfs-import.ts';
 import type { BlockLinks } from './stores/block-links.ts';
 import type { BlockStore } from './stores/block-store.ts';
 import type { Row } from './stores/embedded/block-rows.ts';

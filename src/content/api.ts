@@ -4,17 +4,17 @@
  * with its own host, and the node gossips that host's key and addresses.
  */
 
-import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../base/brand.ts';
-import type { Endpoint } from '../daemons/daemon-client.ts';
-import type { Remote } from '../system/call-protocol.ts';
-import type { NetworkKeys } from '../wire/network-key.ts';
-import type { CopySize } from '../wire/node-message.ts';
-import type { Provider } from '../wire/provider.ts';
-import type { LostPaths } from '../wire/upkeep-message.ts';
-import type { Attributes } from './formats/attributes.ts';
-import type { ImportProfile } from './formats/import-profile.ts';
-import type { ObjectPage, ObjectQuery } from './formats/objects/list-objects.ts';
-import type { StoredObject } from './formats/objects/stored-object.ts';
+import type { CidText, EpochId, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { Remote } from '#base/system/call-protocol.ts';
+import type { CopySize } from '#base/wire/cluster/node-message.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import type { LostPaths } from '#base/wire/replication/upkeep-message.ts';
+import type { NetworkKeys } from '#base/wire/trust/network-key.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
+import type { Attributes } from './ipld/attributes.ts';
+import type { ImportProfile } from './ipld/import-profile.ts';
+import type { ObjectPage, ObjectQuery } from './ipld/objects/list-objects.ts';
+import type { StoredObject } from './ipld/objects/stored-object.ts';
 
 export interface AddEntry {
   /** Relative path with `/`; no `..`. A single file has just its name. */

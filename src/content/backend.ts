@@ -5,18 +5,18 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CidText } from '../base/brand.ts';
-import { kuboFolder } from '../node/datadir/file-names.ts';
-import { pagesAfter } from '../system/pages.ts';
+import type { CidText } from '#base/brand.ts';
+import { pagesAfter } from '#base/system/pages.ts';
+import { kuboFolder } from '#cluster/datadir/file-names.ts';
 import { type BackendEvent, type Damage, type PinStatus, pinPageMax } from './api.ts';
-import { blockKey, parseCid, wantedCid } from './formats/cid-text.ts';
+import { openStorage, type StorageDeps } from './copies/content-storage.ts';
+import { collectGarbage } from './copies/gc.ts';
+import { holdPart } from './copies/hold-part.ts';
+import type { KuboReports } from './copies/kubo/kubo-damage.ts';
+import type { PinRunner } from './copies/pin-runner.ts';
+import type { VerifiedBlocks } from './copies/verified-blocks.ts';
+import { blockKey, parseCid, wantedCid } from './ipld/cid-text.ts';
 import { type OldStore, withMove } from './move-copies.ts';
-import { openStorage, type StorageDeps } from './pins/content-storage.ts';
-import { collectGarbage } from './pins/gc.ts';
-import { holdPart } from './pins/hold-part.ts';
-import type { KuboReports } from './pins/kubo/kubo-damage.ts';
-import type { PinRunner } from './pins/pin-runner.ts';
-import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { ContentService } from './service-api.ts';
 import type { KuboLink, KuboOptions } from './stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from './stores/options.ts';
@@ -44,7 +44,7 @@ const hasTable = (dir: string): boolean => existsSync(join(dir, 'content.sqlite'
 async function loadKubo(how: KuboOptions, onBackend: (event: BackendEvent) => void) {
   const [{ createKuboApi }, { openKuboStorage }, { withKubo }] = await Promise.all([
     import('./stores/kubo/kubo-api.ts'),
-    import('./pins/kubo/kubo-storage.ts'),
+    import('./copies/kubo/kubo-storage.ts'),
     import('./kubo-service.ts'),
   ]);
   const kubo = createKuboApi(

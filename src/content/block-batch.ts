@@ -3,12 +3,12 @@
  * target has. The result is a CAR in the order of the list, without the blocks that no node has.
  */
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import type { WantedBlock } from './api.ts';
-import { type BlockLoader, carHeader, sectionHead } from './formats/car-file.ts';
-import { parseCid } from './formats/cid-text.ts';
-import { readAhead } from './formats/read-ahead.ts';
-import { aheadBlockBytes } from './formats/read-memory.ts';
+import { type BlockLoader, carHeader, sectionHead } from './ipld/car-file.ts';
+import { parseCid } from './ipld/cid-text.ts';
+import { readAhead } from './ipld/read-ahead.ts';
+import { aheadBlockBytes } from './ipld/read-memory.ts';
 import { createLoader, type ReadDeps, type ReadOptions } from './reads.ts';
 
 const aheadLimits = { itemsMax: 64, bytesMax: 8 * 1024 * 1024 };

@@ -5,12 +5,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
-import { mostUseful } from '../system/own-addresses.ts';
-import { every } from '../system/ticks.ts';
-import { onlyNetworkKey } from '../wire/network-key.ts';
-import type { Provider } from '../wire/provider.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { mostUseful } from '#base/system/own-addresses.ts';
+import { every } from '#base/system/ticks.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import { onlyNetworkKey } from '#base/wire/trust/network-key.ts';
 import { createAdds } from './adds.ts';
 import {
   type BlockCount,
@@ -21,22 +21,22 @@ import {
 } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
 import { readBlockBatch } from './block-batch.ts';
+import { createAddedRoots } from './copies/added-roots.ts';
+import { createChallenges } from './copies/challenges.ts';
+import { createDistinctBytes } from './copies/distinct-bytes.ts';
+import { createCollector, discardGcLease } from './copies/gc.ts';
+import { createLeaseTable } from './copies/lease-table.ts';
+import { adoptOrphans, endOrphansGcLease } from './copies/orphan-blocks.ts';
+import { createPinRunner } from './copies/pin-runner.ts';
+import { pinStatusOf } from './copies/pin-table.ts';
+import { createPushedBlocks } from './copies/pushed-blocks.ts';
+import { createSmallPins } from './copies/small-pins.ts';
+import { createVerify } from './copies/verification.ts';
+import { createUnrepaired, createVerifiedBlocks } from './copies/verified-blocks.ts';
 import { withoutOwnAddresses } from './foreign-addresses.ts';
-import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './ipld/cid-text.ts';
 import { findLostPaths } from './lost-paths.ts';
 import { createObjectReads } from './object-reads.ts';
-import { createAddedRoots } from './pins/added-roots.ts';
-import { createChallenges } from './pins/challenges.ts';
-import { createDistinctBytes } from './pins/distinct-bytes.ts';
-import { createCollector, discardGcLease } from './pins/gc.ts';
-import { createLeaseTable } from './pins/lease-table.ts';
-import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
-import { createPinRunner } from './pins/pin-runner.ts';
-import { pinStatusOf } from './pins/pin-table.ts';
-import { createPushedBlocks } from './pins/pushed-blocks.ts';
-import { createSmallPins } from './pins/small-pins.ts';
-import { createVerify } from './pins/verification.ts';
-import { createUnrepaired, createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
   createLoader,
   createSharedByReads,

@@ -2,7 +2,7 @@
  * Drops the addresses of other content hosts that lead back to this one. With a fixed port, those
  * on loopback and on container bridges are the same on every machine.
  */
-import type { Provider } from '../wire/provider.ts';
+import type { Provider } from '#base/wire/provider.ts';
 
 const bare = (address: string): string =>
   address

@@ -4,15 +4,15 @@
  * then reported as unavailable, and the table is left as it is.
  */
 
-import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
-import { restAfterListing } from '../daemons/listing-pace.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { restAfterListing } from '#daemons/listing-pace.ts';
 import type { PinStatus } from './api.ts';
-import { cidText, parseCid } from './formats/cid-text.ts';
-import type { KuboStorage } from './pins/kubo/kubo-storage.ts';
-import type { PinRunner } from './pins/pin-runner.ts';
-import { pinPages } from './pins/pin-table.ts';
+import type { KuboStorage } from './copies/kubo/kubo-storage.ts';
+import type { PinRunner } from './copies/pin-runner.ts';
+import { pinPages } from './copies/pin-table.ts';
+import { cidText, parseCid } from './ipld/cid-text.ts';
 import type { ContentService } from './service-api.ts';
 import type { KuboApi } from './stores/kubo/kubo-api.ts';
 import { collectedError } from './stores/kubo/kubo-blocks.ts';

@@ -3,14 +3,14 @@
  * what the table knows to be whole, so on a holder the cost follows the damage, not the size.
  */
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
-import { type LostPaths, lostPathsMax } from '../wire/upkeep-message.ts';
-import { blockKey, cidText, inlineBytes, parseCid, rawCode } from './formats/cid-text.ts';
-import { linksOf } from './formats/dag.ts';
-import { createDagWalk } from './formats/dag-walk.ts';
-import { createPace } from './formats/pace.ts';
-import { createFolderBlocks, targetOfLink } from './formats/tree-edit/folder-blocks.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { type LostPaths, lostPathsMax } from '#base/wire/replication/upkeep-message.ts';
+import { blockKey, cidText, inlineBytes, parseCid, rawCode } from './ipld/cid-text.ts';
+import { linksOf } from './ipld/dag.ts';
+import { createDagWalk } from './ipld/dag-walk.ts';
+import { createPace } from './ipld/pace.ts';
+import { createFolderBlocks, targetOfLink } from './ipld/tree-edit/folder-blocks.ts';
 import { createLoader, type ReadDeps } from './reads.ts';
 import type { BlockLinks } from './stores/block-links.ts';
 import { brokenStamp } from './stores/stored-states.ts';

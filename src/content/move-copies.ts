@@ -5,10 +5,10 @@
  * the next start continues.
  */
 
-import type { CidText, Ms } from '../base/brand.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import type { PinTable } from './pins/pin-table.ts';
-import { pinPages } from './pins/pin-table.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { PinTable } from './copies/pin-table.ts';
+import { pinPages } from './copies/pin-table.ts';
 import type { ContentService } from './service-api.ts';
 
 const roundMs: Ms = 1000;

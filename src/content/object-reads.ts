@@ -1,17 +1,17 @@
 /** Finds and lists the S3 objects of a tree in the content thread. It fetches as all reads do. */
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../base/brand.ts';
-import { withDeadline } from '../system/deadline.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
 import type { ObjectReads, ReadTimeout } from './api.ts';
-import type { BlockLoader } from './formats/car-file.ts';
-import { parseCid, rawCode } from './formats/cid-text.ts';
-import { walkKey } from './formats/dag-walk.ts';
-import type { NodeSource } from './formats/folder-nodes.ts';
-import { createKeyOrder } from './formats/objects/key-order.ts';
-import { listObjects } from './formats/objects/list-objects.ts';
-import { objectAt } from './formats/objects/stored-object.ts';
-import { readError } from './formats/resolve-path.ts';
+import type { BlockLoader } from './ipld/car-file.ts';
+import { parseCid, rawCode } from './ipld/cid-text.ts';
+import { walkKey } from './ipld/dag-walk.ts';
+import type { NodeSource } from './ipld/folder-nodes.ts';
+import { createKeyOrder } from './ipld/objects/key-order.ts';
+import { listObjects } from './ipld/objects/list-objects.ts';
+import { objectAt } from './ipld/objects/stored-object.ts';
+import { readError } from './ipld/resolve-path.ts';
 import { createLoader, type ReadDeps } from './reads.ts';
 import type { LocalBlocks } from './stores/embedded/local-blocks.ts';
 import { peekRows } from './stores/embedded/peek-rows.ts';

@@ -6,11 +6,11 @@
 import { buffer } from 'node:stream/consumers';
 import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
-import { withDeadline } from '../system/deadline.ts';
-import { type Allocate, createOwnBuffers, lentBytesMin } from '../system/lent-buffers.ts';
-import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { type Allocate, createOwnBuffers, lentBytesMin } from '#base/system/lent-buffers.ts';
+import { createSemaphore, type Semaphore } from '#base/system/semaphore.ts';
 import type {
   BlockPlace,
   FolderOrder,
@@ -20,7 +20,10 @@ import type {
   SortedPage,
   Span,
 } from './api.ts';
-import { type BlockLoader, carOf } from './formats/car-file.ts';
+import type { PinTable } from './copies/pin-table.ts';
+import { createStallGuard } from './copies/stall-guard.ts';
+import type { VerifiedBlocks } from './copies/verified-blocks.ts';
+import { type BlockLoader, carOf } from './ipld/car-file.ts';
 import {
   asBytes,
   type BlockKey,
@@ -30,20 +33,17 @@ import {
   parseCid,
   rawCode,
   wantedCid,
-} from './formats/cid-text.ts';
-import { listedEntriesMax, readNames } from './formats/entry-path.ts';
-import { fileBytes, sizeOf } from './formats/file-bytes.ts';
-import { type Source, sourceOf } from './formats/folder-entries.ts';
-import type { NodeSource } from './formats/folder-nodes.ts';
-import { fileListing, listFolder, type OnPage } from './formats/list-tree.ts';
-import { createPace } from './formats/pace.ts';
-import { readAhead } from './formats/read-ahead.ts';
-import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
-import { loadEntry, readError, resolvePath } from './formats/resolve-path.ts';
-import { createSortedFolders, type SortedFolders } from './formats/sorted-folders.ts';
-import type { PinTable } from './pins/pin-table.ts';
-import { createStallGuard } from './pins/stall-guard.ts';
-import type { VerifiedBlocks } from './pins/verified-blocks.ts';
+} from './ipld/cid-text.ts';
+import { listedEntriesMax, readNames } from './ipld/entry-path.ts';
+import { fileBytes, sizeOf } from './ipld/file-bytes.ts';
+import { type Source, sourceOf } from './ipld/folder-entries.ts';
+import type { NodeSource } from './ipld/folder-nodes.ts';
+import { fileListing, listFolder, type OnPage } from './ipld/list-tree.ts';
+import { createPace } from './ipld/pace.ts';
+import { readAhead } from './ipld/read-ahead.ts';
+import { createReadMemory, type ReadMemory } from './ipld/read-memory.ts';
+import { loadEntry, readError, resolvePath } from './ipld/resolve-path.ts';
+import { createSortedFolders, type SortedFolders } from './ipld/sorted-folders.ts';
 import type { BlockStore } from './stores/block-store.ts';
 import type { LocalBlocks } from './stores/embedded/local-blocks.ts';
 import { peekRows } from './stores/embedded/peek-rows.ts';

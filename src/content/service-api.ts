@@ -3,9 +3,9 @@
  * from it.
  */
 
-import type { CidText } from '../base/brand.ts';
-import type { NetworkKeys } from '../wire/network-key.ts';
-import type { Provider } from '../wire/provider.ts';
+import type { CidText } from '#base/brand.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import type { NetworkKeys } from '#base/wire/trust/network-key.ts';
 import type { Adds } from './adds.ts';
 import type {
   BlockPlace,
@@ -15,7 +15,7 @@ import type {
   SendSettings,
   WantedBlock,
 } from './api.ts';
-import type { OnPage } from './formats/list-tree.ts';
+import type { OnPage } from './ipld/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
 

@@ -1,6 +1,6 @@
 /** Measures what the older versions of a name add to the newest one that this node has. */
-import type { CidText } from '../base/brand.ts';
-import type { UpkeepAnswers } from '../wire/upkeep-message.ts';
+import type { CidText } from '#base/brand.ts';
+import type { UpkeepAnswers } from '#base/wire/replication/upkeep-message.ts';
 import type { ContentReads } from './api.ts';
 
 /** `cids` are distinct, and come newest first. */

@@ -1,6 +1,7 @@
 /** Maps each daemon type to its adapter, which is created once per agent from `AdapterDeps`. */
-import type { DaemonType } from '../wire/enums.ts';
-import type { Role } from '../wire/member.ts';
+
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 import type { DaemonAdapter } from './api.ts';
 import type { Federation } from './cluster/federation.ts';
 import { createClusterFollowAdapter } from './cluster/follow.ts';

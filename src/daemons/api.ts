@@ -5,9 +5,9 @@
  * starts or signals a process itself.
  */
 
-import type { Ms } from '../base/brand.ts';
-import type { Answer } from '../wire/answers/answer.ts';
-import type { DaemonType } from '../wire/enums.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 import type { DaemonClient, Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';

@@ -1,7 +1,7 @@
 /** Reads a daemon's API credentials, and reports a daemon that refuses them. */
 import { readFileSync } from 'node:fs';
-import { AgentError, errorText } from '../base/error.ts';
-import type { DaemonType } from '../wire/enums.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 import type { Finding } from './api.ts';
 import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';

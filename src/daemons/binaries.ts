@@ -6,9 +6,9 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { systemCode } from '../base/error.ts';
-import { homeFolder } from '../system/home.ts';
-import type { DaemonType } from '../wire/enums.ts';
+import { systemCode } from '#base/error.ts';
+import { homeFolder } from '#base/system/home.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 import { CauseError } from './cause.ts';
 
 type Env = Readonly<Record<string, string | undefined>>;

@@ -2,7 +2,7 @@
  * Classifies daemon failures. An adapter supplies the cause if it knows it. Otherwise the cause is
  * derived from the operating system's standard error texts.
  */
-import { AgentError, errorText } from '../base/error.ts';
+import { AgentError, errorText } from '#base/error.ts';
 import type { Exit } from './api.ts';
 import type { Cause } from './supervise/api.ts';
 

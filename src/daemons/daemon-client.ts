@@ -10,11 +10,11 @@ import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
-import { AgentError, errorText } from '../base/error.ts';
-import { hideQuoted, secretsIn } from '../base/secrets.ts';
-import { clipped } from '../base/words.ts';
-import { createHttpClient, type HttpResponse } from '../system/http-client.ts';
-import { briefly } from '../wire/decode-checked.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { hideQuoted, secretsIn } from '#base/secrets.ts';
+import { createHttpClient, type HttpResponse } from '#base/system/http-client.ts';
+import { briefly } from '#base/wire/encoding/decode-checked.ts';
+import { clipped } from '#base/words.ts';
 import { httpBaseOf, socketOf } from './listen-address.ts';
 
 const bytesMaxDefault = 8 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Builds the context that an adapter gets for each start of a managed daemon. */
 import { dirname, join, resolve, sep } from 'node:path';
-import type { Ms } from '../base/brand.ts';
-import { runExecutable } from '../system/run.ts';
+import type { Ms } from '#base/brand.ts';
+import { runExecutable } from '#base/system/run.ts';
 import type { DaemonContext, DaemonHome } from './api.ts';
 import { daemonEnvironment } from './environment.ts';
 import type { DaemonOptions } from './options.ts';

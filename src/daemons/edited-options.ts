@@ -4,10 +4,10 @@
  * wait for the agent's restart.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { listOf } from '../base/words.ts';
-import { createMutex } from '../system/mutex.ts';
-import { type DaemonType, daemonTypes } from '../wire/enums.ts';
-import { withheldEditTexts } from '../wording/daemon-text.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
+import { withheldEditTexts } from '#base/wording/daemon-text.ts';
+import { listOf } from '#base/words.ts';
 import type { DaemonOptions, DaemonsOptions } from './options.ts';
 
 type OptionName = keyof DaemonOptions;

@@ -2,12 +2,12 @@
  * Monitors a daemon that the agent does not run. Its endpoint comes from the configuration. Its
  * credentials are read from their file at every probe, so they can change at run time.
  */
-import type { Ms } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import { AgentError, errorText } from '../base/error.ts';
-import { hideCredentials } from '../base/secrets.ts';
-import type { DaemonState, DaemonType } from '../wire/enums.ts';
-import type { EmitEvent } from '../wire/event.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { hideCredentials } from '#base/secrets.ts';
+import type { DaemonState, DaemonType } from '#base/wire/enums.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Remarks } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
 import type { Endpoint } from './daemon-client.ts';

@@ -1,5 +1,5 @@
 /** Shows that a starting daemon works, on systems that don't tell a process's disk I/O. */
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 /** Returns a value that changes with the size, or null. It never waits for a measurement. */
 export function watchGrowth(

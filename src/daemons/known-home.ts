@@ -5,9 +5,9 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { writeDurably } from '../system/durable-file.ts';
-import { readStored } from '../system/stored-file.ts';
-import { knownHomeFile, repositoryLost } from '../wire/daemon-repository.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { readStored } from '#base/system/stored-file.ts';
+import { knownHomeFile, repositoryLost } from '#base/wire/fleet/daemon-repository.ts';
 import type { DaemonAdapter } from './api.ts';
 import { CauseError } from './cause.ts';
 import { homeDirOf } from './daemon-context.ts';

@@ -7,7 +7,7 @@
  *   a processor cannot be enforced.
  */
 import { readdirSync } from 'node:fs';
-import { readStored } from '../system/stored-file.ts';
+import { readStored } from '#base/system/stored-file.ts';
 import { findOnPath } from './binaries.ts';
 import type { DaemonOptions } from './options.ts';
 import type { Cause } from './supervise/api.ts';

@@ -5,13 +5,13 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import type { Ms } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import { AgentError } from '../base/error.ts';
-import { createPrng } from '../base/prng.ts';
-import { type DaemonType, daemonTypes } from '../wire/enums.ts';
-import type { EmitEvent } from '../wire/event.ts';
-import { type Role, rightsOf } from '../wire/member.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import { AgentError } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import { type Role, rightsOf } from '#base/wire/cluster/member.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
 import { type AdapterDeps, adapterFactories } from './adapters.ts';
 import type { Daemon, DaemonView, Problem, Remarks } from './api.ts';
 import type { Endpoint } from './daemon-client.ts';

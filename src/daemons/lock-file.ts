@@ -1,7 +1,7 @@
 /** Tests the lock that kubo, ipfs-cluster and Lotus take on a file in their folder. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import { sqliteCode } from '../system/sqlite.ts';
+import { sqliteCode } from '#base/system/sqlite.ts';
 
 const sqliteBusy = 5;
 const sqliteNoDatabase = 26;

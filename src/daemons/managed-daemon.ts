@@ -6,12 +6,12 @@
 
 import { env } from 'node:process';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import { AgentError } from '../base/error.ts';
-import type { Prng } from '../base/prng.ts';
-import type { EmitEvent } from '../wire/event.ts';
-import { daemonCauseText } from '../wording/daemon-text.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import { AgentError } from '#base/error.ts';
+import type { Prng } from '#base/prng.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import { daemonCauseText } from '#base/wording/daemon-text.ts';
 import type { Daemon, DaemonAdapter, DaemonContext, DaemonView, Remarks } from './api.ts';
 import { type BinaryChoice, findBinary } from './binaries.ts';
 import { daemonFailureOf } from './cause.ts';

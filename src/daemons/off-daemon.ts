@@ -1,7 +1,7 @@
 /** A daemon type that is disabled on this node. It reports `off` and refuses all requests. */
-import { AgentError } from '../base/error.ts';
-import type { DaemonType } from '../wire/enums.ts';
-import { daemonTitles } from '../wording/daemon-text.ts';
+import { AgentError } from '#base/error.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
+import { daemonTitles } from '#base/wording/daemon-text.ts';
 import type { Daemon, DaemonAdapter, DaemonView } from './api.ts';
 import { findProcesses } from './proc.ts';
 

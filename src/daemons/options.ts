@@ -4,7 +4,7 @@
  * the node's role.
  */
 import { z } from 'zod';
-import { hideCredentials } from '../base/secrets.ts';
+import { hideCredentials } from '#base/secrets.ts';
 import { followIssues, followSchema } from './cluster/foreign.ts';
 
 const port = z.int().min(1).max(65_535);

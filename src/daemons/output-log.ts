@@ -6,8 +6,8 @@
  */
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCode } from '../base/error.ts';
-import { hideUrlSecrets } from '../base/secrets.ts';
+import { systemCode } from '#base/error.ts';
+import { hideUrlSecrets } from '#base/secrets.ts';
 
 /** A file is rotated once it reaches this size. */
 export const fileBytesSoft = 1024 * 1024;

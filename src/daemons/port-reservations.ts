@@ -7,7 +7,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
-import { systemCode } from '../base/error.ts';
+import { systemCode } from '#base/error.ts';
 
 export interface PortReservations {
   /** Returns false if another daemon has reserved the port. */

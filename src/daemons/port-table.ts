@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { readStored } from '../system/stored-file.ts';
+import { readStored } from '#base/system/stored-file.ts';
 import { type Protocol, takenIn } from './proc.ts';
 
 /** Empty without IPv6, or without Linux. */

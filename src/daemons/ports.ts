@@ -8,7 +8,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { basename } from 'node:path';
-import { systemCode } from '../base/error.ts';
+import { systemCode } from '#base/error.ts';
 import { CauseError } from './cause.ts';
 import { ownerOf, type ProcessInfo, type Protocol } from './proc.ts';
 

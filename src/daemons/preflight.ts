@@ -1,8 +1,8 @@
 /** Finds what would keep the configured daemons from starting. It runs and changes nothing. */
 import { basename } from 'node:path';
-import { AgentError, errorText } from '../base/error.ts';
-import { type DaemonType, daemonTypes } from '../wire/enums.ts';
-import type { Role } from '../wire/member.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
 import { readSecret } from './authorization.ts';
 import { findBinary, programs } from './binaries.ts';
 import { ownSettings } from './cluster/home.ts';

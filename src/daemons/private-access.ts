@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdtempSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { writeDurably } from '../system/durable-file.ts';
-import { readIfThere } from '../system/read-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { readIfThere } from '#base/system/read-file.ts';
 import type { DaemonHome } from './api.ts';
 
 /** Linux takes 107 bytes, and macOS 103. */

@@ -3,9 +3,9 @@
  * and every probe has a deadline. Reading the state never waits for a probe. The fact `probe_ms` is
  * the typical time of the slowest request in the last probes that were answered.
  */
-import type { Ms } from '../base/brand.ts';
-import { errorText } from '../base/error.ts';
-import { withDeadline } from '../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
 import type { DaemonAdapter, DaemonContext, Finding } from './api.ts';
 import type { Endpoint } from './daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from './daemon-client.ts';

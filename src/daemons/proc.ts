@@ -4,8 +4,14 @@
  * empty results, so no daemon is adopted there and no port owner is named.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { systemCode } from '../base/error.ts';
-import { bootId, orNull, pidExists, readProcFile, statFields } from '../system/process-identity.ts';
+import { systemCode } from '#base/error.ts';
+import {
+  bootId,
+  orNull,
+  pidExists,
+  readProcFile,
+  statFields,
+} from '#base/system/process-identity.ts';
 
 /** Distinguishes a process from all others that ever had its pid. */
 export interface ProcessId {

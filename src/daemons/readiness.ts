@@ -2,7 +2,7 @@
  * Decides from the last probe whether a daemon can serve its clients. One failed probe is enough
  * for a no: a load balancer counts failures itself, and the supervisor waits minutes for Lotus.
  */
-import type { Answer } from '../wire/answers/answer.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
 import { chainProblem, type DaemonView, pinsetBehind, slow, stuck } from './api.ts';
 
 /** With these problems a daemon answers, but its state is unknown or it takes no connection. */

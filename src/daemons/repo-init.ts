@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { syncPath } from '../system/durable-file.ts';
+import { syncPath } from '#base/system/durable-file.ts';
 
 const draftPrefix = 'bellwether-draft-';
 const wholeDraft = 'bellwether-whole-draft';

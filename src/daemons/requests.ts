@@ -1,6 +1,6 @@
 /** Carries out an operator's request on this node's daemons. */
-import { AgentError } from '../base/error.ts';
-import type { DaemonRequest } from '../wire/daemon-message.ts';
+import { AgentError } from '#base/error.ts';
+import type { DaemonRequest } from '#base/wire/fleet/daemon-message.ts';
 import type { DaemonView } from './api.ts';
 import type { Daemons } from './local-daemons.ts';
 import type { OutputPart } from './output-log.ts';

@@ -5,9 +5,9 @@
  */
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { Ms } from '../base/brand.ts';
-import { freeBytesOf } from '../system/disk-space.ts';
-import { fileStamp } from '../system/file-stamp.ts';
+import type { Ms } from '#base/brand.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import { fileStamp } from '#base/system/file-stamp.ts';
 import { outdatedEverywhere, type Remarks } from './api.ts';
 import type { NextOptions } from './edited-options.ts';
 import { isHeld } from './lock-file.ts';

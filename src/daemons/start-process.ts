@@ -4,10 +4,10 @@
  */
 
 import { mkdirSync } from 'node:fs';
-import type { Ms } from '../base/brand.ts';
-import { withDeadline } from '../system/deadline.ts';
-import { fileStamp } from '../system/file-stamp.ts';
-import { daemonTypes } from '../wire/enums.ts';
+import type { Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { fileStamp } from '#base/system/file-stamp.ts';
+import { daemonTypes } from '#base/wire/enums.ts';
 import type { DaemonAdapter, DaemonContext, DaemonHome } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';

@@ -5,9 +5,9 @@
  */
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { Clock } from '../base/clock.ts';
-import { asAgentError } from '../base/error.ts';
-import { writeDurably } from '../system/durable-file.ts';
+import type { Clock } from '#base/clock.ts';
+import { asAgentError } from '#base/error.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
 import { readJsonFile } from './process.ts';
 import type { SuperviseRecord } from './supervise/api.ts';
 

@@ -2,7 +2,7 @@
  * Timeouts per daemon type. Most daemons need only seconds. A Filecoin node can take minutes to
  * start, to answer while busy and to close its store.
  */
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 export interface DaemonTimeouts {
   /** A running daemon may be silent for at least this long before it counts as hung. */

@@ -1,7 +1,7 @@
 /** Measures how long a daemon takes to answer, without the time that this thread was busy. */
 import { performance as real } from 'node:perf_hooks';
-import type { Ms } from '../base/brand.ts';
-import { medianOf } from '../base/median.ts';
+import type { Ms } from '#base/brand.ts';
+import { medianOf } from '#base/median.ts';
 
 const samplesMax = 9;
 const samplesMin = 5;

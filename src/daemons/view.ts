@@ -1,7 +1,7 @@
 /** Builds a daemon's `DaemonView` from its supervision state, last probe and context. */
 import { existsSync } from 'node:fs';
-import type { Ms } from '../base/brand.ts';
-import { daemonStartText } from '../wording/daemon-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { daemonStartText } from '#base/wording/daemon-text.ts';
 import {
   type DaemonAdapter,
   type DaemonView,

@@ -3,12 +3,12 @@
  * at once, and again when its size is known. All adds of a node share the leader's list of takers.
  */
 
-import type { CidText, PeerId, Term } from '../base/brand.ts';
-import type { Copies } from '../catalog/pin-request.ts';
-import type { Predecessor } from '../catalog/query-fleet.ts';
-import type { AddedItem } from '../content/api.ts';
-import type { Taker } from '../wire/node-message.ts';
-import type { Rule, Tagged } from '../wire/pin-rule.ts';
+import type { CidText, PeerId, Term } from '#base/brand.ts';
+import type { Taker } from '#base/wire/cluster/node-message.ts';
+import type { Rule, Tagged } from '#base/wire/files/pin-rule.ts';
+import type { Predecessor } from '#cluster/catalog/fleet/query-fleet.ts';
+import type { Copies } from '#cluster/catalog/pins/pin-request.ts';
+import type { AddedItem } from '#content/api.ts';
 import { createAddShares } from './plan/add-shares.ts';
 import { firstPeersOf } from './plan/first-allocation.ts';
 import { bytesOn } from './plan/placement.ts';

@@ -1,16 +1,21 @@
 /** The replication module's interface. */
 
-import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import type { EngineEvent } from '../content/thread/embedded-engine.ts';
-import type { Answer } from '../wire/answers/answer.ts';
-import type { EndUpload, Prepare, StandInsAnswer, StandInsWanted } from '../wire/edit-protocol.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
 import type {
   CopyStatus,
   GapsAnswer,
   Survivors,
   SurvivorsAnswer,
   TakersAnswer,
-} from '../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type {
+  EndUpload,
+  Prepare,
+  StandInsAnswer,
+  StandInsWanted,
+} from '#base/wire/files/edit-protocol.ts';
+import type { EngineEvent } from '#content/thread/embedded-engine.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';

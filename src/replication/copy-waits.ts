@@ -5,12 +5,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
-import { ProblemError } from '../base/problem-error.ts';
-import { spanOf } from '../base/words.ts';
-import { createBatcher } from '../system/batcher.ts';
-import type { CopiesAnswer } from '../wire/node-message.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { ProblemError } from '#base/problem-error.ts';
+import { createBatcher } from '#base/system/batcher.ts';
+import type { CopiesAnswer } from '#base/wire/cluster/node-message.ts';
+import { spanOf } from '#base/words.ts';
 
 /** How long the holders may delay their answer to the first question. */
 const firstWaitMs: Ms = 200;

@@ -1,13 +1,13 @@
 /** What the replication module needs from the agent. */
-import type { PeerId } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import type { NodeContent } from '../content/api.ts';
-import type { HealthWatch } from '../health/api.ts';
-import type { Config } from '../node/config/config.ts';
-import type { DataFolder } from '../node/datadir/data-folder.ts';
-import type { Node } from '../node/node.ts';
-import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import type { EmitEvent } from '../wire/event.ts';
+import type { PeerId } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import type { Config } from '#cluster/config/config.ts';
+import type { DataFolder } from '#cluster/datadir/data-folder.ts';
+import type { HealthWatch } from '#cluster/health/api.ts';
+import type { Node } from '#cluster/node/node.ts';
+import type { AgentMetrics } from '#cluster/telemetry/metrics.ts';
+import type { NodeContent } from '#content/api.ts';
 
 export interface ReplicationDeps {
   readonly node: Pick<

@@ -1,6 +1,6 @@
 /** Tells the states of this node's copies, and can wait for those that are about to be complete. */
-import type { CidText, Ms } from '../base/brand.ts';
-import type { ContentEngine, PinStatus } from '../content/api.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import type { ContentEngine, PinStatus } from '#content/api.ts';
 
 /** Answers once all copies are complete, or after `waitMs`. Leaves out those that are not here. */
 export type Holdings = (cids: readonly CidText[], waitMs?: Ms) => Promise<PinStatus[]>;

@@ -4,12 +4,10 @@
  * Orders are only hints and questions: none deletes anything.
  */
 
-import { assert } from '../base/assert.ts';
-import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
-import type { ActingRight } from '../consensus/api.ts';
-import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import { within } from '../system/deadline.ts';
+import { assert } from '#base/assert.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
@@ -18,7 +16,9 @@ import {
   type OrderResult,
   orderAnswerSchema,
   orderSchema,
-} from '../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { ActingRight } from '#cluster/consensus/api.ts';
+import type { AgentMetrics } from '#cluster/telemetry/metrics.ts';
 import { challengeMsMax, rehashMsMax } from './leader/api.ts';
 
 export interface OrdersDeps {

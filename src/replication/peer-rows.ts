@@ -4,12 +4,12 @@
  * their own keys are left alone.
  */
 
-import type { Ms, PeerId } from '../base/brand.ts';
-import type { Node } from '../node/node.ts';
-import type { Directory } from '../node/replica/peer-directory.ts';
-import type { CatalogQuery } from '../store/api.ts';
-import { pagesOf } from '../system/pages.ts';
-import type { Command, CommandResult } from '../wire/command.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { Command, CommandResult } from '#base/wire/cluster/command.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import type { Node } from '#cluster/node/node.ts';
+import type { Directory } from '#cluster/replica/peer-directory.ts';
 import {
   isWrittenByLeader,
   type PeerDetails,

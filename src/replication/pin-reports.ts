@@ -4,16 +4,16 @@
  * known, and no other is guessed.
  */
 
-import { present } from '../base/assert.ts';
-import type { CidText, PeerId } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
-import type { PinRecord } from '../catalog/query-pins.ts';
-import type { ContentEngine } from '../content/api.ts';
-import type { CatalogQuery } from '../store/api.ts';
-import { timeText } from '../system/time-text.ts';
-import type { Answer } from '../wire/answers/answer.ts';
-import { shownStatusOf } from '../wire/network-status.ts';
-import type { Copies, CopiesAnswer } from '../wire/node-message.ts';
+import { present } from '#base/assert.ts';
+import type { CidText, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { timeText } from '#base/system/time-text.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
+import type { Copies, CopiesAnswer } from '#base/wire/cluster/node-message.ts';
+import { shownStatusOf } from '#base/wire/replication/network-status.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import type { ContentEngine } from '#content/api.ts';
 
 export interface PinReportsDeps {
   readonly self: PeerId;

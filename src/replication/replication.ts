@@ -3,14 +3,14 @@
  * after the content engine, and requests from peers are refused until then.
  */
 
-import type { Ms, PeerId } from '../base/brand.ts';
-import { asAgentError } from '../base/error.ts';
-import type { EngineEvent } from '../content/thread/embedded-engine.ts';
-import { createCachedQuery } from '../node/replica/cached-query.ts';
-import { failoverFirstMs } from '../node/replica/leadership.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import { crowdFactor } from '../wire/gossip-pace.ts';
-import type { Summary } from '../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { crowdFactor } from '#base/wire/cluster/gossip-pace.ts';
+import type { Summary } from '#base/wire/cluster/node-message.ts';
+import { createCachedQuery } from '#cluster/replica/cached-query.ts';
+import { failoverFirstMs } from '#cluster/replica/leadership.ts';
+import type { EngineEvent } from '#content/thread/embedded-engine.ts';
 import { createAdding, metadataFrom } from './add.ts';
 import { createAddPlacer } from './add-placement.ts';
 import type { Replication, ReplicationSummary } from './api.ts';

@@ -1,11 +1,11 @@
 /** Publishes this node's tags in the catalog, and reads those of all members. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Ms } from '../base/brand.ts';
-import { tagsPut } from '../catalog/query-fleet.ts';
-import type { CatalogQuery } from '../store/api.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import type { Certificate } from '../wire/member.ts';
-import type { Tagged } from '../wire/pin-rule.ts';
+import type { Ms } from '#base/brand.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Certificate } from '#base/wire/cluster/member.ts';
+import type { Tagged } from '#base/wire/files/pin-rule.ts';
+import { tagsPut } from '#cluster/catalog/fleet/query-fleet.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
 import type { ReplicationDeps } from './deps.ts';
 import { isStoring } from './plan/observed.ts';
 

@@ -1,7 +1,7 @@
 /** Applies `content.sendBytesPerSecond` to the members in other zones, as they and it change. */
-import type { Ms, PeerId } from '../base/brand.ts';
-import type { ContentEngine } from '../content/api.ts';
-import { type Cancel, every } from '../system/ticks.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { type Cancel, every } from '#base/system/ticks.ts';
+import type { ContentEngine } from '#content/api.ts';
 import type { ReplicationDeps } from './deps.ts';
 
 /** The cluster's settings change in place, without an event. */

@@ -1,13 +1,14 @@
 /**
  * The leader records the size of every pin that was made by CID, once a holder has a complete copy
- * (catalog/pin-sizes.ts). It walks the pins, and then the sizes, one page in a round. A new pass
- * begins only if pins have changed or sizes are still missing, so a quiet cluster does nothing.
+ * (cluster/catalog/pins/pin-sizes.ts). It walks the pins, and then the sizes, one page in a round.
+ * A new pass begins only if pins have changed or sizes are still missing, so a quiet cluster does
+ * nothing.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
-import { sizePut, sizeRemove, type UnsizedPin } from '../catalog/pin-sizes.ts';
-import type { CatalogQuery } from '../store/api.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
-import type { Command, SimpleCommand } from '../wire/command.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Command, SimpleCommand } from '#base/wire/cluster/command.ts';
+import { sizePut, sizeRemove, type UnsizedPin } from '#cluster/catalog/pins/pin-sizes.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
 import type { PeerRequests } from './drivers/peer-requests.ts';
 
 const periodMs: Ms = 1000;

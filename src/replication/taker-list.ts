@@ -1,7 +1,7 @@
 /** Keeps the leader's list of the nodes that take new copies. Many writes share one question. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Ms, PeerId } from '../base/brand.ts';
-import type { TakersAnswer } from '../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import type { TakersAnswer } from '#base/wire/cluster/node-message.ts';
 
 /** A list is used for this long, and renewed in the background after half of that. */
 const listLastsMs: Ms = 1000;

@@ -1,10 +1,10 @@
 /** A bounded list of long-running tasks that callers can watch. The oldest finished go first. */
 
 import { randomUUID } from 'node:crypto';
-import type { Ms } from '../base/brand.ts';
-import { asAgentError } from '../base/error.ts';
-import { within } from '../system/deadline.ts';
-import type { Answer } from '../wire/answers/answer.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
 
 const tasksMax = 500;
 

@@ -1,18 +1,21 @@
-/** Sends an operator's requests to the nodes' stores, and serves them (wire/upkeep-message.ts). */
-import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
-import type { ContentEngine } from '../content/api.ts';
-import { oldVersionBytes } from '../content/version-bytes.ts';
-import { startingError } from '../node/membership/peer-service.ts';
-import { within } from '../system/deadline.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
+/**
+ * Sends an operator's requests to the nodes' stores, and serves them
+ * (base/wire/replication/upkeep-message.ts).
+ */
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
 import {
   type UpkeepAnswer,
   type UpkeepAnswers,
   type UpkeepRequest,
   upkeepAnswerSchemas,
   upkeepRequestSchema,
-} from '../wire/upkeep-message.ts';
+} from '#base/wire/replication/upkeep-message.ts';
+import { startingError } from '#cluster/membership/peer-service.ts';
+import type { ContentEngine } from '#content/api.ts';
+import { oldVersionBytes } from '#content/version-bytes.ts';
 import type { ReplicationDeps } from './deps.ts';
 import type { HolderDriver } from './drivers/holder-driver.ts';
 import { rehashMsMax } from './leader/api.ts';

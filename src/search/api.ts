@@ -1,10 +1,10 @@
 /** The interface of search: queries on this node's copy, and the state of indexing. */
 
-import type { CidText, LogIndex, Ms } from '../base/brand.ts';
-import type { Answer as Shape } from '../wire/answers/answer.ts';
-import type { DeepReadonly } from '../wire/answers/parts.ts';
-import type { SearchMode } from '../wire/enums.ts';
-import type { SearchQuestion } from '../wire/search-message.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import type { Answer as Shape } from '#base/wire/answers/answer.ts';
+import type { DeepReadonly } from '#base/wire/answers/parts.ts';
+import type { SearchMode } from '#base/wire/enums.ts';
+import type { SearchQuestion } from '#base/wire/search/search-message.ts';
 import type { PageRange, RowPage } from './packs/pack-reader.ts';
 
 /** An answer without the fields that `Answer` adds. */

@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { freeBytesOf } from '../system/disk-space.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
 
 /** Removes the drafts of killed writers and of running ones, which `writeCached` allows for. */
 async function removeDrafts(path: string): Promise<void> {

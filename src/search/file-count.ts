@@ -2,7 +2,7 @@
  * The number of indexed files without the earlier versions of names. Only the index can count
  * them, and a status must not wait for it. So this keeps the difference from the catalog's count.
  */
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import type { RowCounts, RowReader } from './jobs/row-reader.ts';
 
 /** Counting a large index takes seconds. The next count waits this many times as long. */

@@ -1,5 +1,5 @@
 /** What queries need of an engine that indexes files: the embedded one, or OpenSearch. */
-import type { LogIndex, Ms } from '../base/brand.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
 import type { FileHits, FileQuery, TextPart, TextQuery, VectorHit, VectorQuery } from './api.ts';
 import type { Meaning } from './find-files.ts';
 

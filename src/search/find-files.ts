@@ -1,5 +1,5 @@
 /** Finds files by their words, their meaning or both, from the ranked lists of any engine. */
-import type { Ms } from '../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import type { FileHits, FileQuery, Hit } from './api.ts';
 import { foldCopies, withoutRepeats } from './plan/copies.ts';
 import {

@@ -1,15 +1,15 @@
 /** Passes the queries of a node with `index.serve: false` to a member that serves search. */
-import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError, asAgentError, type ErrorCode, errorText } from '../base/error.ts';
-import { callBodyBytesMax } from '../mesh/caller.ts';
-import { encode as encodeCbor } from '../wire/cbor.ts';
-import { decodeNodeMessage } from '../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError, asAgentError, type ErrorCode, errorText } from '#base/error.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode as encodeCbor } from '#base/wire/encoding/cbor.ts';
 import {
   type SearchAnswer,
   type SearchQuestion,
   searchAnswerSchema,
   searchQuestionSchema,
-} from '../wire/search-message.ts';
+} from '#base/wire/search/search-message.ts';
+import { callBodyBytesMax } from '#cluster/mesh/caller.ts';
 import type { Answer, ReadOptions, SearchApi } from './api.ts';
 
 export type PassedQueries = Pick<SearchApi, SearchQuestion['name']>;

@@ -1,6 +1,6 @@
 /** Lists the files that were not read, or not wholly, and the pins that will be tried again. */
-import type { CidText } from '../base/brand.ts';
-import { pagesOf } from '../system/pages.ts';
+import type { CidText } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
 import type { IndexingProblems, Problem } from './api.ts';
 import { pinsShowing } from './jobs/layer-rows.ts';
 import type { RowReader } from './jobs/row-reader.ts';

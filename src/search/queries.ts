@@ -1,10 +1,10 @@
 /** Answers searches from the right engine, with their freshness and what may be missing. */
-import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../base/error.ts';
-import { plural } from '../base/words.ts';
-import type { Replica } from '../node/replica/replica.ts';
-import { withDeadline, within } from '../system/deadline.ts';
-import { type IndexingKind, isReserved } from '../wire/reserved-keys.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
+import { withDeadline, within } from '#base/system/deadline.ts';
+import { type IndexingKind, isReserved } from '#base/wire/reserved-keys.ts';
+import { plural } from '#base/words.ts';
+import type { Replica } from '#cluster/replica/replica.ts';
 import type { Answer, IndexTotals, ReadOptions, SearchApi } from './api.ts';
 import type { Embedder } from './embed/embedder.ts';
 import type { Engine, FileEngine } from './file-engine.ts';

@@ -5,25 +5,25 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Ms, PeerId, Term } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
-import { asAgentError } from '../base/error.ts';
-import type { HealthWatch } from '../health/api.ts';
-import type { Finding } from '../health/rules/score.ts';
-import type { IndexConfig } from '../node/config/search-schema.ts';
-import type { Node } from '../node/node.ts';
-import { freeBytesOf } from '../system/disk-space.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
-import type { Command } from '../wire/command.ts';
-import type { EmitEvent } from '../wire/event.ts';
+import type { Ms, PeerId, Term } from '#base/brand.ts';
+import type { Clock } from '#base/clock.ts';
+import { asAgentError } from '#base/error.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
 import {
   type IndexerAnswer,
   indexerAnswerSchema,
   indexerRequest,
-} from '../wire/indexer-message.ts';
-import type { Role } from '../wire/member.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
-import { searchRequest } from '../wire/search-message.ts';
+} from '#base/wire/search/indexer-message.ts';
+import { searchRequest } from '#base/wire/search/search-message.ts';
+import type { IndexConfig } from '#cluster/config/search-schema.ts';
+import type { HealthWatch } from '#cluster/health/api.ts';
+import type { Finding } from '#cluster/health/rules/score.ts';
+import type { Node } from '#cluster/node/node.ts';
 import type { SearchApi } from './api.ts';
 import { createEmbedder } from './embed/embedder.ts';
 import { createExtractor } from './extract/extractor.ts';

@@ -1,14 +1,19 @@
 /** Reads the pins and what indexing has stored for them, for an engine that keeps its own copy. */
 import { DatabaseSync } from 'node:sqlite';
-import type { CidText, LogIndex } from '../base/brand.ts';
-import { asAgentError, errorText } from '../base/error.ts';
-import { queries } from '../catalog/queries.ts';
-import { allPages, statement } from '../catalog/query.ts';
-import { indexGet } from '../catalog/query-index.ts';
-import { type PinRecord, pinsChanged, pinsGet, pinsList } from '../catalog/query-pins.ts';
-import { pagesOf } from '../system/pages.ts';
-import { isPackPin } from '../wire/pin-kind.ts';
-import { above, type IndexingKind, indexingKinds } from '../wire/reserved-keys.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
+import { asAgentError, errorText } from '#base/error.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import { above, type IndexingKind, indexingKinds } from '#base/wire/reserved-keys.ts';
+import { indexGet } from '#cluster/catalog/index/query-index.ts';
+import {
+  type PinRecord,
+  pinsChanged,
+  pinsGet,
+  pinsList,
+} from '#cluster/catalog/pins/query-pins.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { allPages, statement } from '#cluster/catalog/query.ts';
 import { packsOf } from './jobs/pin-packs.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createPackLoader, createPackReader, listDerived } from './packs/pack-reader.ts';

@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Prng } from '../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { type ChaosNode, type Cluster, machineMs } from './cluster.ts';
 import { createHistory, type Invocation, type Operation } from './history.ts';
 import { type Plant, registerPlants } from './plants.ts';

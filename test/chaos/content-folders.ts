@@ -1,7 +1,7 @@
 /** The folders of the content profile. They share files, and so blocks, with each other. */
 import { createCipheriv } from 'node:crypto';
 import { importFile } from 'ipfs-unixfs-importer';
-import type { Prng } from '../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { tarOf, wideFiles } from '../e2e/folders.ts';
 
 const sizes = [1, 700, 5000, 40_000, 300_000, 1_200_000];

@@ -5,8 +5,8 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Prng } from '../../src/base/prng.ts';
-import { segmentHeadBytes } from '../../src/store/segment.ts';
+import type { Prng } from '#base/prng.ts';
+import { segmentHeadBytes } from '#cluster/log/segment.ts';
 import type { ChaosNode, Cluster } from './cluster.ts';
 import type { Network } from './network.ts';
 import { sh } from './shell.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
 import {
   type EditOutcome,
   type FileCall,

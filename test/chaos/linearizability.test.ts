@@ -1,6 +1,6 @@
 /** The checker against histories whose verdict is known, and against random ones made by a register. */
 import { expect, test } from 'vitest';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
 import type { Answer, Invocation, Operation } from './history.ts';
 import { judgeHistory } from './linearizability.ts';
 

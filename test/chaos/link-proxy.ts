@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 
 const chunksWaitingMax = 512;
 const jitter = createPrng(1);

@@ -6,7 +6,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import { until } from '../e2e/cluster.ts';
 import { type Contender, contend, overlapsIn, runsIn, wrappers } from '../e2e/locked-jobs.ts';
 import { judgeLeaders } from './checker.ts';

@@ -4,8 +4,8 @@
  * healing, the answers must be yes again.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Prng } from '../../src/base/prng.ts';
-import type { Answer } from '../../src/wire/answers/answer.ts';
+import type { Prng } from '#base/prng.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
 import { agreedLeader, type Page, until } from '../e2e/cluster.ts';
 
 /** The time within which every member must know of a fault that heartbeats don't show. */

@@ -1,7 +1,7 @@
 /** The bugs that are planted into the agent still fit its sources, and their faults exist. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { plant } from '../../src/sim/bugs/bugs.ts';
+import { plant } from '../sim/bugs/bugs.ts';
 import { faults } from './faults.ts';
 import { fleetFaults } from './fleet/faults.ts';
 import { productBugs } from './product-bugs.ts';

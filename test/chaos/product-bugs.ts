@@ -3,7 +3,7 @@
  * exist only in a bundle of their own (docs/decisions/0003). Each names the faults that bring it to
  * light, so that a round of a few of them is enough, and what the judge must say.
  */
-import type { PlantedBug } from '../../src/sim/bugs/planted-bug.ts';
+import type { PlantedBug } from '../sim/bugs/planted-bug.ts';
 import type { Directed } from './faults.ts';
 
 export interface ProductBug extends PlantedBug, Directed {
@@ -21,7 +21,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'a linearizable read is answered from the own copy, without asking the leader',
     edits: [
       {
-        file: 'consensus/read-index.ts',
+        file: 'cluster/consensus/read-index.ts',
         find: 'pendingReads.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: null });',
         replace:
           'pendingReads.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: core.applied });',
@@ -36,17 +36,17 @@ export const productBugs: readonly ProductBug[] = [
     what: 'a leader that nobody answers goes on leading, and answers reads without asking anybody',
     edits: [
       {
-        file: 'consensus/read-index.ts',
+        file: 'cluster/consensus/read-index.ts',
         find: '  const round = quorumRound(core, lead);\n  const first = lead.reads[0];',
         replace: '  const round = lead.round;\n  const first = lead.reads[0];',
       },
       {
-        file: 'consensus/read-index.ts',
+        file: 'cluster/consensus/read-index.ts',
         find: 'if (open && lead.round - quorumRound(core, lead) < roundsInFlightMax) {',
         replace: 'if (open) {',
       },
       {
-        file: 'consensus/leader.ts',
+        file: 'cluster/consensus/leader.ts',
         find: '  if (nowMs - heardMs >= timeout) {',
         replace: '  if (nowMs - heardMs >= 100 * timeout) {',
       },
@@ -60,7 +60,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'the leader commits, applies and acknowledges what only it holds',
     edits: [
       {
-        file: 'consensus/leader.ts',
+        file: 'cluster/consensus/leader.ts',
         find: 'peer === core.id ? core.log.durable : (lead.progress.get(peer)?.match ?? 0),\n  );\n  if (index <= core.commit',
         replace:
           'peer === core.id ? core.log.durable : core.log.durable,\n  );\n  if (index <= core.commit',
@@ -75,7 +75,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'entries count as durable, and are acknowledged, before the disk has them',
     edits: [
       {
-        file: 'store/disk.ts',
+        file: 'cluster/log/disk.ts',
         find: 'bySystem ? O_RDWR | O_DSYNC : O_RDWR',
         replace: 'O_RDWR',
       },
@@ -90,7 +90,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'a DAG walk skips a block whose hash it has seen under another codec',
     edits: [
       {
-        file: 'content/formats/dag-walk.ts',
+        file: 'content/ipld/dag-walk.ts',
         find: '      if (visited.has(key)) continue;\n      if (visited.size',
         replace:
           '      if ([...visited].some((one) => one.slice(2) === key.slice(2))) continue;\n' +
@@ -107,7 +107,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'an entry holds only the first of the adds that are acknowledged with it',
     edits: [
       {
-        file: 'node/replica/add-groups.ts',
+        file: 'cluster/replica/add-groups.ts',
         find: "send({ type: 'adds', adds }, null",
         replace: "send({ type: 'adds', adds: adds.slice(0, 1) }, null",
       },

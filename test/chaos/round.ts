@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
 import { until } from '../e2e/cluster.ts';
 import { storedBlocks } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts';

@@ -1,5 +1,5 @@
 /** The lasting faults that heartbeats don't show, for machines in namespaces. */
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import type { ChaosNode, Cluster } from './cluster.ts';
 import type { Network } from './network.ts';
 import type { Subject, Trouble } from './predictions.ts';

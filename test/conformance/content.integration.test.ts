@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createEmbeddedEngine } from '../../src/content/thread/embedded-engine.ts';
+import { createEmbeddedEngine } from '#content/thread/embedded-engine.ts';
 import { type ContentCluster, contentConformance } from './content.ts';
 
 async function openEmbedded(): Promise<ContentCluster> {

@@ -5,9 +5,9 @@
  */
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { createPrng } from '../../src/base/prng.ts';
-import type { AddEntry, ContentEngine, Listing, PinStatus } from '../../src/content/api.ts';
+import { present } from '#base/assert.ts';
+import { createPrng } from '#base/prng.ts';
+import type { AddEntry, ContentEngine, Listing, PinStatus } from '#content/api.ts';
 
 export interface ContentCluster {
   readonly engines: readonly ContentEngine[];

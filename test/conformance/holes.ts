@@ -3,8 +3,8 @@ import { encode, prepare } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect } from 'vitest';
-import type { ContentEngine } from '../../src/content/api.ts';
-import { dagPbCode, rawCode } from '../../src/content/formats/cid-text.ts';
+import type { ContentEngine } from '#content/api.ts';
+import { dagPbCode, rawCode } from '#content/ipld/cid-text.ts';
 
 async function blockOf(code: number, bytes: Uint8Array) {
   return { cid: `${CID.createV1(code, await sha256.digest(bytes))}`, bytes };

@@ -1,6 +1,6 @@
 /** A real API server accepts the manifests, admits their pods, and enforces their roles. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { loadConfig } from '../../src/node/config/config.ts';
+import { loadConfig } from '#cluster/config/config.ts';
 import { freePorts } from '../e2e/ports.ts';
 import { type ControlPlane, manifests, namespace, startControlPlane } from './control-plane.ts';
 import { soon } from './docker.ts';

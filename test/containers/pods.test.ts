@@ -4,7 +4,7 @@
  */
 import { request } from 'undici';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { StatusPage } from '../../src/status/status-document.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { type ControlPlane, manifests, startControlPlane } from './control-plane.ts';
 import { docker, logsOf, soon } from './docker.ts';
 import { type Kubelet, network, passes, type RunningPod, startKubelet } from './kubelet.ts';

@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { systemCode } from '../../src/base/error.ts';
+import { systemCode } from '#base/error.ts';
 
 export const kinds = {
   statements: 'SQL statements',

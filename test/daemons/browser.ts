@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import axe from 'axe-core';
 import { chromium, type Page } from 'playwright-core';
 import { expect } from 'vitest';
-import { codesIn } from '../unit/wording/known-codes.ts';
+import { codesIn } from '../unit/base/wording/known-codes.ts';
 
 export function chromiumPath(): string {
   execFileSync(join(import.meta.dirname, '../../scripts/install-peers'), ['chromium']);

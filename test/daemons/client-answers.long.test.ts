@@ -1,6 +1,6 @@
 /** With real kubo and ipfs-cluster daemons, an agent's answers match the schemas of /openapi.json. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Client, createClient } from '../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import { checked, readAll } from '../e2e/checked-client.ts';
 import { until } from '../e2e/cluster.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';

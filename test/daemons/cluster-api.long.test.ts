@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { commandsOf } from '../../src/http/compat/kubo/dialect.ts';
+import { commandsOf } from '#api/http/compat/kubo/dialect.ts';
 import { type Cluster, createCluster, freePorts, until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';

@@ -15,7 +15,7 @@ import {
   CompatLogs,
   CompatOverview,
   CompatRealtimeMetrics,
-} from '../../src/wire/answers/compat.ts';
+} from '#base/wire/answers/compat.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { reportTiming } from '../timing.ts';

@@ -4,7 +4,7 @@
  * and whatever is left of ours is ended by its pid.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import {
   type Cluster,
   type ClusterOptions,

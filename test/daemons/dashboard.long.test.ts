@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { getJson } from '../e2e/ask.ts';
 import { basic, credentialsIn, fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';

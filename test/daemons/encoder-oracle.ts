@@ -1,8 +1,8 @@
 /** kubo's way to cut files under each profile, and the very large files that the tests compare. */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileShapes, type ProfileName } from '../../src/content/formats/import-profile.ts';
-import { marks } from '../unit/content/formats/large-files.ts';
+import { fileShapes, type ProfileName } from '#content/ipld/import-profile.ts';
+import { marks } from '../unit/content/ipld/large-files.ts';
 import { ipfsIn } from './foreign-daemons.ts';
 
 const kuboOptions: Readonly<Record<ProfileName, { profile: string; flags: string[] }>> = {

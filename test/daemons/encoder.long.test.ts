@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { importProfiles } from '../../src/content/formats/import-profile.ts';
+import { importProfiles } from '#content/ipld/import-profile.ts';
 import { createHasher, largeSizesOf, recordedCidsOf, writeSparse } from './encoder-oracle.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'bellwether-encoder-'));

@@ -8,13 +8,13 @@ import { dirname, join } from 'node:path';
 import { decode } from '@ipld/dag-pb';
 import type { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { carHeader, sectionHead } from '../../src/content/formats/car-file.ts';
-import { fileShapes, importProfiles } from '../../src/content/formats/import-profile.ts';
-import { importSmallFile, importUnixfs } from '../../src/content/formats/unixfs-import.ts';
+import { carHeader, sectionHead } from '#content/ipld/car-file.ts';
+import { fileShapes, importProfiles } from '#content/ipld/import-profile.ts';
+import { importSmallFile, importUnixfs } from '#content/ipld/unixfs-import.ts';
 import { bytesOf, entriesOf } from '../conformance/content.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { sampleOf } from '../tables.ts';
-import { createBlocks, partOf, storeLargeFile } from '../unit/content/formats/large-files.ts';
+import { createBlocks, partOf, storeLargeFile } from '../unit/content/ipld/large-files.ts';
 import { createHasher, largeSizesOf, recordedCidsOf } from './encoder-oracle.ts';
 import { type ForeignKubo, startKubo } from './foreign-daemons.ts';
 

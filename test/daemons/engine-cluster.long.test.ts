@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
-import { wrapperOf } from '../../src/daemons/kubo/agent-pins.ts';
-import { runExecutable } from '../../src/system/run.ts';
+import { runExecutable } from '#base/system/run.ts';
+import { cidText, parseCid } from '#content/ipld/cid-text.ts';
+import { wrapperOf } from '#daemons/kubo/agent-pins.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { ctlFlagsOf, fetchAsOwner } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';

@@ -1,7 +1,7 @@
 /** Agents whose engine is kubo or ipfs-cluster, and what a user does with them and their kubos. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { PinReport } from '../../src/replication/pin-reports.ts';
+import type { PinReport } from '#replication/pin-reports.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { type Cluster, getJson, until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';

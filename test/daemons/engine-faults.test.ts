@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ContentEngine } from '../../src/content/api.ts';
-import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
-import type { KuboLink } from '../../src/content/stores/kubo/kubo-link.ts';
+import type { ContentEngine } from '#content/api.ts';
+import { blockKey, parseCid } from '#content/ipld/cid-text.ts';
+import type { KuboLink } from '#content/stores/kubo/kubo-link.ts';
 import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';

@@ -15,9 +15,9 @@ import {
   askId,
   ownPins,
   pingingPeers,
-} from '../../src/daemons/cluster/rest.ts';
-import { createDaemonClient, type DaemonClient } from '../../src/daemons/daemon-client.ts';
-import { probeKubo, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
+} from '#daemons/cluster/rest.ts';
+import { createDaemonClient, type DaemonClient } from '#daemons/daemon-client.ts';
+import { probeKubo, takeStock } from '#daemons/kubo/kubo-rpc.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
 import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';

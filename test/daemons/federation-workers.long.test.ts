@@ -4,7 +4,7 @@
  * leader without its service keeps pins queued and says so until the service is back.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { FederationPage } from '../../src/fleet/daemon-services.ts';
+import type { FederationPage } from '#fleet/daemons/daemon-services.ts';
 import { getJson, until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { addFile } from './add-file.ts';

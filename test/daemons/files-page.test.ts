@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Client, createClient } from '../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import { until } from '../e2e/ask.ts';
 import { type Cluster, createCluster, freePorts } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';

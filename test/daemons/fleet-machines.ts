@@ -11,7 +11,7 @@ import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { chromium } from 'playwright-core';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { line } from '../chaos/shell.ts';
 import { getJson, until } from '../e2e/ask.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';

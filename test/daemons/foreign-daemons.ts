@@ -8,7 +8,7 @@ import { createWriteStream, existsSync, mkdirSync, readFileSync, writeFileSync }
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterStartPath } from '../../src/daemons/cluster/rest.ts';
+import { afterStartPath } from '#daemons/cluster/rest.ts';
 import { freePorts, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 

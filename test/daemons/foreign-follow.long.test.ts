@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';

@@ -7,7 +7,7 @@ import { fixedSize } from 'ipfs-unixfs-importer/chunker';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { sha256 } from 'multiformats/hashes/sha2';
-import { carHeader, sectionHead } from '../../src/content/formats/car-file.ts';
+import { carHeader, sectionHead } from '#content/ipld/car-file.ts';
 import { bytesOf } from '../conformance/content.ts';
 
 const redirects = `/old/:slug /new/:slug 302

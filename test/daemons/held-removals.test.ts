@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createServiceProcess } from '../../src/daemons/cluster/service-process.ts';
+import { createServiceProcess } from '#daemons/cluster/service-process.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Client } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { type Cluster, createCluster, freePorts, getJson, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { nodeBinary } from '../e2e/program.ts';

@@ -3,7 +3,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Name } from '../../src/client/index.ts';
+import type { Name } from '#api/client/index.ts';
 import { createCa } from '../certificates.ts';
 import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';

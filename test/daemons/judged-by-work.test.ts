@@ -3,7 +3,7 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
+import { blockKey, parseCid } from '#content/ipld/cid-text.ts';
 import { freePorts } from '../e2e/cluster.ts';
 import { incidentsOn, pinDead, pinThere, putNode, rawCidOf, stateThere } from './dead-pins.ts';
 import { createSharedFleet, poll, type SharedFleet, service } from './shared-fleet.ts';

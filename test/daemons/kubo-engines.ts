@@ -2,13 +2,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ContentEngine } from '../../src/content/api.ts';
-import type { KuboLink } from '../../src/content/stores/kubo/kubo-link.ts';
-import type { EmbeddedOptions } from '../../src/content/stores/options.ts';
-import {
-  createEmbeddedEngine,
-  type EngineEvent,
-} from '../../src/content/thread/embedded-engine.ts';
+import type { ContentEngine } from '#content/api.ts';
+import type { KuboLink } from '#content/stores/kubo/kubo-link.ts';
+import type { EmbeddedOptions } from '#content/stores/options.ts';
+import { createEmbeddedEngine, type EngineEvent } from '#content/thread/embedded-engine.ts';
 import { contentConformance } from '../conformance/content.ts';
 import { type ForeignKubo, startKubo } from './foreign-daemons.ts';
 

@@ -11,11 +11,11 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Daemon, DaemonView } from '../../src/daemons/api.ts';
-import { createExternalDaemon } from '../../src/daemons/external-daemon.ts';
-import { createKubo } from '../../src/daemons/kubo/kubo.ts';
-import type { DaemonOptions } from '../../src/daemons/options.ts';
-import { createSystemClock } from '../../src/system/system-clock.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { Daemon, DaemonView } from '#daemons/api.ts';
+import { createExternalDaemon } from '#daemons/external-daemon.ts';
+import { createKubo } from '#daemons/kubo/kubo.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 import { until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { createDaemonContext } from '../../src/daemons/daemon-context.ts';
-import { type JsonObject, valueAt } from '../../src/daemons/kubo/json-paths.ts';
-import { createKubo } from '../../src/daemons/kubo/kubo.ts';
-import { readKuboConfig } from '../../src/daemons/kubo/kubo-config.ts';
-import { networkOf } from '../../src/daemons/kubo/kubo-network.ts';
-import type { DaemonOptions } from '../../src/daemons/options.ts';
+import { createDaemonContext } from '#daemons/daemon-context.ts';
+import { type JsonObject, valueAt } from '#daemons/kubo/json-paths.ts';
+import { createKubo } from '#daemons/kubo/kubo.ts';
+import { readKuboConfig } from '#daemons/kubo/kubo-config.ts';
+import { networkOf } from '#daemons/kubo/kubo-network.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 import { daemonBinary } from './binaries.ts';
 import { ipfsIn } from './foreign-daemons.ts';
 

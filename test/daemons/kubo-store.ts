@@ -2,8 +2,8 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { ContentEngine } from '../../src/content/api.ts';
-import { blockKey, cidText, parseCid } from '../../src/content/formats/cid-text.ts';
+import type { ContentEngine } from '#content/api.ts';
+import { blockKey, cidText, parseCid } from '#content/ipld/cid-text.ts';
 import { bytesOf, entriesOf, readAll } from '../conformance/content.ts';
 import { serve } from '../http-server.ts';
 import { introduce, linkTo, openLab } from './kubo-engines.ts';

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { type Client, createClient } from '../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import { createCluster } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 import { ipfsIn } from './foreign-daemons.ts';

@@ -3,9 +3,9 @@ import { join, posix } from 'node:path';
 import { execa } from 'execa';
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
-import { localTreeOf } from '../../src/cli/local-tree.ts';
-import { emptyCache } from '../../src/cli/sync/file-cache.ts';
-import { localDagOf } from '../../src/cli/sync/local-dag.ts';
+import { localTreeOf } from '#cli/local-tree.ts';
+import { emptyCache } from '#cli/sync/file-cache.ts';
+import { localDagOf } from '#cli/sync/local-dag.ts';
 import { daemonBinary } from './binaries.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
 

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createDaemonClient } from '../../src/daemons/daemon-client.ts';
-import { createPinActivity } from '../../src/daemons/kubo/pin-activity.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
+import { createPinActivity } from '#daemons/kubo/pin-activity.ts';
 import { startKubo } from './foreign-daemons.ts';
 
 test('a pin is noticed once, however many commands follow it', async () => {

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { until } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';

@@ -4,7 +4,7 @@ import { existsSync, globSync, renameSync, rmSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { daemonsFolder } from './binaries.ts';

@@ -2,9 +2,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { clusterPinRows } from '../../src/catalog/cluster-pins.ts';
-import { createClient } from '../../src/client/index.ts';
-import { openMarkFile } from '../../src/fleet/federation/mark-file.ts';
+import { createClient } from '#api/client/index.ts';
+import { clusterPinRows } from '#cluster/catalog/fleet/cluster-pins.ts';
+import { openMarkFile } from '#fleet/federation/mark-file.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';

@@ -4,7 +4,7 @@
  */
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { getJson } from '../e2e/cluster.ts';
 import { fetchAsOwner } from '../e2e/owner.ts';
 import { needs } from '../machine.ts';

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
 import { testSeed } from '../seed.ts';
 
 /** The random numbers of one case, whichever other cases run. */

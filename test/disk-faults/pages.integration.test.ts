@@ -6,8 +6,8 @@ import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } f
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import type { ContentEngine } from '../../src/content/api.ts';
+import { present } from '#base/assert.ts';
+import type { ContentEngine } from '#content/api.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { embeddedBlocks, keyOf } from '../e2e/stored-blocks.ts';
 import { sampleOf } from '../tables.ts';

@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
-import type { Prng } from '../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { getJson, until } from '../e2e/cluster.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';

@@ -1,7 +1,7 @@
 /** Two agents that have used every part of their data folders, and copies of those folders. */
 import { cpSync, globSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { tarOf, wideFiles } from '../e2e/folders.ts';

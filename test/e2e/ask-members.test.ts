@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { JoinToken, Status } from '../../src/client/index.ts';
+import type { JoinToken, Status } from '#api/client/index.ts';
 import { type Cluster, createCluster, freePorts } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { command } from './operator.ts';

@@ -6,11 +6,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
-import { makeIdentity } from '../../src/node/trust/bootstrap.ts';
-import { claimsFor, signCertificate, writeCredentials } from '../../src/node/trust/credentials.ts';
-import { type Claims, decodeClaims } from '../../src/wire/certificate.ts';
-import type { AuthorityPair } from '../../src/wire/enrolment.ts';
+import { type Claims, decodeClaims } from '#base/wire/trust/certificate.ts';
+import type { AuthorityPair } from '#base/wire/trust/enrolment.ts';
+import { openDataFolder } from '#cluster/datadir/data-folder.ts';
+import { makeIdentity } from '#cluster/trust/bootstrap.ts';
+import { claimsFor, signCertificate, writeCredentials } from '#cluster/trust/credentials.ts';
 import { type Cluster, createCluster, freePorts, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';

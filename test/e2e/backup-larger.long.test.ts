@@ -2,7 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { Pin } from '../../src/client/index.ts';
+import type { Pin } from '#api/client/index.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { createCluster, getJson } from './cluster.ts';
 import { commandsOn, writeTree } from './shared/backup-target.ts';

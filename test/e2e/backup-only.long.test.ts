@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { installSchedule } from '../../src/cli/backup/schedule.ts';
-import type { Name, Pin } from '../../src/client/index.ts';
+import type { Name, Pin } from '#api/client/index.ts';
+import { installSchedule } from '#cli/backup/schedule.ts';
 import { needs } from '../machine.ts';
 import { createCluster, getJson, until } from './cluster.ts';
 import { commandsOn, writeTree } from './shared/backup-target.ts';

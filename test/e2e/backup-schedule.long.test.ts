@@ -3,8 +3,8 @@ import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { openTarget } from '../../src/backup/targets/open-target.ts';
-import { installSchedule } from '../../src/cli/backup/schedule.ts';
+import { installSchedule } from '#cli/backup/schedule.ts';
+import { openTarget } from '#files/backup/targets/open-target.ts';
 import { needs } from '../machine.ts';
 import { createCluster } from './cluster.ts';
 import { commandsOn } from './shared/backup-target.ts';

@@ -4,7 +4,7 @@ import { chmodSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { type BadDisk, createBadDisk } from '../disk-faults/bad-disk.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';

@@ -1,7 +1,7 @@
 /** A bucket keeps its objects when its holders stop, return or leave. The stores are the judge. */
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { master, useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';

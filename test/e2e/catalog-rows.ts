@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 
 function openCatalog(data: string): DatabaseSync {
   const pattern = join(data, 'catalog/catalog-*.sqlite');

@@ -1,9 +1,9 @@
 /** A client that checks each JSON answer against the schema that /openapi.json gives for it. */
 import { expect } from 'vitest';
-import type { Client } from '../../src/client/index.ts';
-import { createHttpServer } from '../../src/http/server/server.ts';
-import * as components from '../../src/wire/answers/components.ts';
-import { createTestAgent } from '../unit/http/test-agent.ts';
+import type { Client } from '#api/client/index.ts';
+import { createHttpServer } from '#api/http/server/server.ts';
+import * as components from '#base/wire/answers/components.ts';
+import { createTestAgent } from '../unit/api/http/test-agent.ts';
 
 const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: console.error };
 

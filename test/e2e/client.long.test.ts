@@ -1,6 +1,6 @@
 /** The client leaves real agents that hang or have lost their quorum. */
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../../src/client/index.ts';
+import { createClient } from '#api/client/index.ts';
 import { type Cluster, createCluster } from './cluster.ts';
 
 const entry = { type: 'knowledge_graph', key: 'k', expectedVersion: 0, body: {} } as const;

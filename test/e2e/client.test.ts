@@ -1,7 +1,7 @@
 /** The built client with real agents: their answers match their schemas, and it outlives a leader. */
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type * as bellwether from '../../src/client/index.ts';
+import type * as bellwether from '#api/client/index.ts';
 import { checked, readAll } from './checked-client.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 

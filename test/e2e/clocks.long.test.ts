@@ -3,7 +3,7 @@ import { globSync, mkdtempSync, renameSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { type Cluster, createCluster, freePorts, getJson } from './cluster.ts';
 import { runCommand } from './command.ts';
 

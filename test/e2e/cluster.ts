@@ -18,9 +18,9 @@ import {
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
-import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
-import { type Role, roles } from '../../src/wire/member.ts';
+import { present } from '#base/assert.ts';
+import { type Role, roles } from '#base/wire/cluster/member.ts';
+import { bootstrapMembers } from '#cluster/trust/bootstrap.ts';
 import { getJson, until } from './ask.ts';
 import { killTestedDaemons, withTestedEngine } from './engine.ts';
 import { own } from './owner.ts';

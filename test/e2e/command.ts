@@ -35,7 +35,7 @@ const needsNoProcess = (program: string, args: readonly string[], how: CommandOp
   how.env?.LD_PRELOAD === undefined;
 
 async function runHere(args: readonly string[], env: NodeJS.ProcessEnv): Promise<Ended> {
-  const { runProgram } = await import('../../src/cli/program.ts');
+  const { runProgram } = await import('#cli/program.ts');
   const out: string[] = [];
   const err: string[] = [];
   const exit = await runProgram(args, {

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import type { IndexingProblems, IndexingStatus } from '../../src/search/api.ts';
+import { present } from '#base/assert.ts';
+import type { IndexingProblems, IndexingStatus } from '#search/api.ts';
 import { needs } from '../machine.ts';
 import {
   type Block,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { copiesWhere, pinOf } from './pins.ts';
 import { blocksOf, storedBlocks } from './stored-blocks.ts';

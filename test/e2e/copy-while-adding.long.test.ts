@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { addFile, copiesWhere } from './pins.ts';
 import { blocksOf, embeddedBlocks } from './stored-blocks.ts';

@@ -1,7 +1,7 @@
 /** Sixteen clients on three nodes ask for more than a limit allows. Exactly so many succeed. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { namesMax } from '../../src/catalog/names.ts';
-import { sharesMax } from '../../src/publish/shares/rules.ts';
+import { namesMax } from '#cluster/catalog/names/names.ts';
+import { sharesMax } from '#files/publish/shares/rules.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { type Answer, send } from './requests.ts';
 

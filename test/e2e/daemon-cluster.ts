@@ -4,9 +4,9 @@
  * can say that reads and probes were answered throughout.
  */
 import { join } from 'node:path';
-import type { DaemonView } from '../../src/daemons/api.ts';
-import { adoptProcess } from '../../src/daemons/process.ts';
-import { type DaemonType, daemonTypes } from '../../src/wire/enums.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import { adoptProcess } from '#daemons/process.ts';
 import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 import { fetchAsOwner } from './owner.ts';
 

@@ -16,8 +16,8 @@ import { createInterface } from 'node:readline';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
+import { present } from '#base/assert.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const program = join(root, 'dist/bellwether.mjs');

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client as McpClient, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
-import { type Client, createClient } from '../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import type { Cluster } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 

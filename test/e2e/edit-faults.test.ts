@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';

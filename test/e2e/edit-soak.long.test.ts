@@ -1,9 +1,9 @@
 /** Nothing piles up under a long run of edits with kills. `BELLWETHER_EDITS` sets their number. */
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { createPrng } from '../../src/base/prng.ts';
-import { undoPointsMax } from '../../src/catalog/name-undo.ts';
+import { present } from '#base/assert.ts';
+import { createPrng } from '#base/prng.ts';
+import { undoPointsMax } from '#cluster/catalog/names/name-undo.ts';
 import { filesOfTar, tarOf, wideFiles } from './folders.ts';
 import { createNameCluster, eventually, type NodeName, nodes } from './name-cluster.ts';
 import { tarType } from './requests.ts';

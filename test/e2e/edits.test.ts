@@ -1,9 +1,9 @@
 /** Edits of one name through all nodes, while the leader and then a holder are killed. */
 import { afterAll, expect, test } from 'vitest';
-import { createPrng } from '../../src/base/prng.ts';
-import { undoPointsMax } from '../../src/catalog/name-undo.ts';
-import type { ContentListing, NameHistory } from '../../src/client/index.ts';
-import type { AskedChange } from '../../src/wire/edit-message.ts';
+import type { ContentListing, NameHistory } from '#api/client/index.ts';
+import { createPrng } from '#base/prng.ts';
+import type { AskedChange } from '#base/wire/files/edit-message.ts';
+import { undoPointsMax } from '#cluster/catalog/names/name-undo.ts';
 import { runsWholeTables } from '../tables.ts';
 import { createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';

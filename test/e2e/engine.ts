@@ -4,7 +4,7 @@
  */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { adoptProcess } from '../../src/daemons/process.ts';
+import { adoptProcess } from '#daemons/process.ts';
 import { daemonsFolder } from '../daemons/binaries.ts';
 import { freePorts } from './ports.ts';
 

@@ -3,7 +3,7 @@
  * or written twice. BELLWETHER_KILLS sets how many.
  */
 import { afterEach, expect, test } from 'vitest';
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import { testSeed as seed } from '../seed.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';

@@ -3,7 +3,7 @@
  * it has the only surviving state of each. The tests run in order, and the stores are the judge.
  */
 import { beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { master, newcomer, useBucketCluster } from './bucket-cluster.ts';
 import { runCommand } from './command.ts';
 import { eventually } from './name-cluster.ts';

@@ -1,6 +1,6 @@
 /** Locks through failovers, an outage and a forced epoch, judged by the jobs' own timestamps. */
 import { expect, onTestFinished, test } from 'vitest';
-import { lockTtlMsMax } from '../../src/wire/lock.ts';
+import { lockTtlMsMax } from '#base/wire/fleet/lock.ts';
 import { needs } from '../machine.ts';
 import { type Cluster, createCluster } from './cluster.ts';
 import { runCommand } from './command.ts';

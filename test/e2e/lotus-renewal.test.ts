@@ -6,7 +6,7 @@ import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { runsWholeTables } from '../tables.ts';
 import { followingMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
 import { startArchive } from '../unit/fleet/filecoin/archive.ts';

@@ -5,7 +5,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'vitest';
-import { errorText } from '../../src/base/error.ts';
+import { errorText } from '#base/error.ts';
 import { leaveOut } from '../machine.ts';
 import { until } from './cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Alerts, settings, history and what-if on five agents: through a failover, and without a quorum. */
 import { expect, test } from 'vitest';
-import type { AlertReport } from '../../src/monitoring/api.ts';
+import type { AlertReport } from '#fleet/monitoring/api.ts';
 import { runCommand } from './command.ts';
 import { eventually, fiveNames, recorded, startWatchedCluster } from './monitoring.ts';
 

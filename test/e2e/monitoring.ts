@@ -1,7 +1,7 @@
 /** A cluster whose nodes send their alerts to a webhook, and requests to its monitoring routes. */
 import { json } from 'node:stream/consumers';
 import { expect, onTestFinished } from 'vitest';
-import type { Notification } from '../../src/monitoring/notify/message.ts';
+import type { Notification } from '#fleet/monitoring/notify/message.ts';
 import { serve } from '../http-server.ts';
 import { type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 

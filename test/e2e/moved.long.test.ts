@@ -6,10 +6,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { createAgent } from '../../src/agent/agent.ts';
-import type { RunningAgent } from '../../src/agent/api.ts';
-import { loadConfig } from '../../src/node/config/config.ts';
-import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
+import { createAgent } from '#agent/agent.ts';
+import type { RunningAgent } from '#agent/api.ts';
+import { loadConfig } from '#cluster/config/config.ts';
+import { bootstrapMembers } from '#cluster/trust/bootstrap.ts';
 import { freePorts } from './ports.ts';
 
 const patience = { timeout: 60_000, interval: 100 };

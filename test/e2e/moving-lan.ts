@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '#cluster/trust/bootstrap.ts';
 import { line } from '../chaos/shell.ts';
 import { getJson, until } from './ask.ts';
 import { nodeBinary, programIn } from './program.ts';

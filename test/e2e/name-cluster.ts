@@ -1,7 +1,7 @@
 /** Three holders with a gateway, kubo's API and S3 each, for the tests of writes under faults. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { catalogRowsIn } from './catalog-rows.ts';
 import { createCluster, freePorts, until } from './cluster.ts';
 import { carOf } from './folders.ts';

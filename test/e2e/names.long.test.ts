@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient, type NameHistory } from '../../src/client/index.ts';
+import { createClient, type NameHistory } from '#api/client/index.ts';
 import { createCluster } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { fetchAsOwner } from './owner.ts';

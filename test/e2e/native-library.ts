@@ -3,9 +3,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { defaultModel, readModel } from '../../src/search/embed/model-files.ts';
-import { onnxruntimeParts, thisPlatform } from '../../src/search/native/pins.ts';
-import { cacheFolder } from '../../src/system/home.ts';
+import { cacheFolder } from '#base/system/home.ts';
+import { defaultModel, readModel } from '#search/embed/model-files.ts';
+import { onnxruntimeParts, thisPlatform } from '#search/native/pins.ts';
 import { type ClusterOptions, createCluster, getJson } from './cluster.ts';
 import { runCommand } from './command.ts';
 

@@ -6,8 +6,8 @@
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import type { NetworkKeysState } from '../../src/operations/api.ts';
-import { networkKeyFingerprint, networkKeyHexOf } from '../../src/wire/network-key.ts';
+import { networkKeyFingerprint, networkKeyHexOf } from '#base/wire/trust/network-key.ts';
+import type { NetworkKeysState } from '#fleet/operations/api.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';

@@ -7,7 +7,7 @@
  * operation goes through one node, which changes from state to state.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';

@@ -5,7 +5,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Agent } from 'undici';
-import { credentialsFileIn } from '../../src/daemons/private-access.ts';
+import { credentialsFileIn } from '#daemons/private-access.ts';
 
 interface Owned {
   readonly url: string;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { runsWholeTables } from '../tables.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';

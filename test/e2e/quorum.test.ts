@@ -4,7 +4,7 @@
  * back it goes on, and nothing is lost.
  */
 import { afterEach, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { fetchAsOwner } from './owner.ts';

@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { diskFreeBytesMin } from '../../src/store/disk.ts';
+import { diskFreeBytesMin } from '#cluster/log/disk.ts';
 import { needs } from '../machine.ts';
 import { type Cluster, type ClusterOptions, createCluster, until } from './cluster.ts';
 import { endThreads } from './debugger.ts';

@@ -1,7 +1,7 @@
 /** Moves a busy bucket to another worker by its rule. The stores are the judge. */
 import { randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { master, type useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';

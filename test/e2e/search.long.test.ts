@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import type { IndexingStatus } from '../../src/search/api.ts';
+import type { IndexingStatus } from '#search/api.ts';
 import { pdfOf } from '../unit/search/pdf.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';

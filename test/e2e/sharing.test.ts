@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { rawBlock } from '../unit/content/dag-blocks.ts';
 import { createBursts, startBurst } from './bursts.ts';
 import { type Cluster, createCluster } from './cluster.ts';

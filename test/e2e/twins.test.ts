@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { runsWholeTables } from '../tables.ts';
 import { master, newcomer, useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';

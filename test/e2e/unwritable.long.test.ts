@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { createCluster, getJson } from './cluster.ts';
 import { runCommand } from './command.ts';
 

@@ -1,6 +1,6 @@
 /** Asks what-if, then kills the nodes and compares. Also runs `member-failed` at its real 30 s. */
 import { expect, test } from 'vitest';
-import type { Outcome } from '../../src/operations/what-if.ts';
+import type { Outcome } from '#fleet/operations/what-if.ts';
 import { until } from './cluster.ts';
 import { eventually, fiveNames, recorded, startWatchedCluster } from './monitoring.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';

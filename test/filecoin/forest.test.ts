@@ -5,7 +5,7 @@
  */
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { daemonBinary } from '../daemons/binaries.ts';
 import { type Cluster, createCluster, freePorts, getJson, until } from '../e2e/cluster.ts';
 

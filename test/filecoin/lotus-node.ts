@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, onTestFinished } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { until } from '../e2e/cluster.ts';
 import { createDaemonCluster } from '../e2e/daemon-cluster.ts';
 import { startChain } from './chain/chain.ts';

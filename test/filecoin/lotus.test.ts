@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { serve } from '../http-server.ts';
 import { exportSnapshot } from './chain/chain.ts';
 import { lotusBinary } from './chain/lotus-program.ts';

@@ -1,9 +1,9 @@
 /** The recording of content with two names is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('added-names-1 opens from its log and from its snapshot', () => {

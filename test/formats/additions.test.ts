@@ -3,10 +3,10 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { queries } from '../../src/catalog/queries.ts';
-import { parseStoredJson } from '../../src/system/stored-file.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { cidOf, createBench } from '../unit/catalog/log-writer.ts';
+import { parseStoredJson } from '#base/system/stored-file.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { cidOf, createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 const folder = join(import.meta.dirname, '../fixtures/formats');

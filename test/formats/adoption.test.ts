@@ -2,13 +2,13 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { readRow } from '../../src/catalog/query-index.ts';
-import { cidOf } from '../../src/content/formats/cid-reference.ts';
-import { adoptedIdRows, requestRowIdOf, requestRows } from '../../src/pins/requests/rows.ts';
-import { takeOver } from '../../src/wire/adoption-rows.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { takeOver } from '#base/wire/replication/adoption-rows.ts';
+import { readRow } from '#cluster/catalog/index/query-index.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { cidOf } from '#content/ipld/cid-reference.ts';
+import { adoptedIdRows, requestRowIdOf, requestRows } from '#files/pins/requests/rows.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 const folder = join(import.meta.dirname, '../fixtures/formats');

@@ -2,11 +2,11 @@
 import { copyFileSync, globSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { readNameKey } from '../../src/content/ipns/records.ts';
-import { loadIdentity } from '../../src/mesh/identity.ts';
-import { openStores } from '../../src/node/datadir/stores.ts';
-import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
+import { present } from '#base/assert.ts';
+import { openStores } from '#cluster/datadir/stores.ts';
+import { loadIdentity } from '#cluster/mesh/identity.ts';
+import { createVault, vaultRow } from '#cluster/trust/ca/vault.ts';
+import { readNameKey } from '#content/ipns/records.ts';
 import { scratchHome } from '../unit/cli/command-line.ts';
 import { readJson } from './readers.ts';
 

@@ -1,9 +1,9 @@
 /** The backup records over a catalog that needs no cluster. */
-import { queries } from '../../src/catalog/queries.ts';
-import { createBackupRecords } from '../../src/monitoring/backup-record.ts';
-import { createSharedRows } from '../../src/monitoring/shared-rows.ts';
-import type { IndexedQuery } from '../../src/store/api.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import type { IndexedQuery } from '#cluster/log/api.ts';
+import { createBackupRecords } from '#fleet/monitoring/backup-record.ts';
+import { createSharedRows } from '#fleet/monitoring/shared-rows.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 
 export function openBackupRecords() {
   const bench = createBench();

@@ -3,10 +3,10 @@
 import { cpSync, globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { BlockLoader } from '../../src/content/formats/car-file.ts';
-import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
-import { resolvePath } from '../../src/content/formats/resolve-path.ts';
-import { openStorage } from '../../src/content/pins/content-storage.ts';
+import { openStorage } from '#content/copies/content-storage.ts';
+import type { BlockLoader } from '#content/ipld/car-file.ts';
+import { blockKey, parseCid } from '#content/ipld/cid-text.ts';
+import { resolvePath } from '#content/ipld/resolve-path.ts';
 import { sampleOf } from '../tables.ts';
 import { scratchHome } from '../unit/cli/command-line.ts';
 import { readJson } from './readers.ts';

@@ -1,11 +1,11 @@
 /** The recording of a bucket policy is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { namesGet, settingsDefault } from '../../src/catalog/names.ts';
-import { nameSettingsOf } from '../../src/names/rules.ts';
-import { allowsAnonymous } from '../../src/s3/access.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { namesGet, settingsDefault } from '#cluster/catalog/names/names.ts';
+import { allowsAnonymous } from '#files/buckets/access.ts';
+import { nameSettingsOf } from '#files/names/rules.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('bucket-policy-1 allows reads, and can be undone', () => {

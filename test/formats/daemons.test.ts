@@ -4,13 +4,13 @@ import { cpSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { readReplaced, withoutSettings } from '../../src/daemons/kubo/kubo-settings.ts';
-import { prepareStore, returnToOldStore } from '../../src/daemons/lotus/chain-store.ts';
-import { readNote } from '../../src/daemons/process.ts';
-import { changedOptions } from '../../src/daemons/start-conditions.ts';
-import { downloadPath, readSnapshotNote } from '../../src/fleet/filecoin/kept-snapshot.ts';
-import { loadConfig } from '../../src/node/config/config.ts';
+import { present } from '#base/assert.ts';
+import { loadConfig } from '#cluster/config/config.ts';
+import { readReplaced, withoutSettings } from '#daemons/kubo/kubo-settings.ts';
+import { prepareStore, returnToOldStore } from '#daemons/lotus/chain-store.ts';
+import { readNote } from '#daemons/process.ts';
+import { changedOptions } from '#daemons/start-conditions.ts';
+import { downloadPath, readSnapshotNote } from '#fleet/filecoin/kept-snapshot.ts';
 import { createWorld } from '../unit/fleet/filecoin/fetch-model.ts';
 
 test('daemons-1 gives a start without a file its engine, settings and private network', () => {

@@ -1,8 +1,8 @@
 /** The recording of a sealed drain is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('drain-seal-1 opens from its snapshot', () => {

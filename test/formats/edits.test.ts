@@ -1,8 +1,8 @@
 /** The recorded entries of edits give the same results and the same catalog. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { cidOf, createBench } from '../unit/catalog/log-writer.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { cidOf, createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 function replay(recording: string) {

@@ -1,6 +1,6 @@
 /** What must hold for an agent that has started on the recording of a federation. */
 import { expect } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { addFile } from '../daemons/add-file.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';

@@ -7,7 +7,7 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { messageSchema } from '../../src/wire/consensus-schema.ts';
+import { messageSchema } from '#base/wire/cluster/consensus-schema.ts';
 import { read, readBackup, readFolder, readJson, readSnapshotFile } from './readers.ts';
 import { type Sample, samples } from './samples.ts';
 

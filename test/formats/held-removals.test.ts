@@ -1,9 +1,9 @@
 /** The recorded rows of held removals still say why each is held. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { hasLatestEntry } from '../../src/replication/adoption/removal-rules.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { hasLatestEntry } from '#replication/adoption/removal-rules.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('held-removals-1 opens from its snapshot', () => {

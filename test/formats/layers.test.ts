@@ -2,8 +2,8 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readProblems } from '../../src/search/problems.ts';
-import type { SimpleCommand } from '../../src/wire/command.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import { readProblems } from '#search/problems.ts';
 import { named } from '../search-conformance/fixture.ts';
 import { setUp } from '../unit/search/local/index-fixture.ts';
 import { readJson } from './readers.ts';

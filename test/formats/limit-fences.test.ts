@@ -1,9 +1,9 @@
 /** The recording of a limit's fence is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { limitFenceAt } from '../../src/catalog/limit-fences.ts';
-import { queries } from '../../src/catalog/queries.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import { limitFenceAt } from '#cluster/catalog/index/limit-fences.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('limit-fences-1 has the fence of the shares, and no other', () => {

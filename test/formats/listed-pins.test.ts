@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openMarkFile } from '../../src/fleet/federation/mark-file.ts';
+import { openMarkFile } from '#fleet/federation/mark-file.ts';
 import { cidOf } from '../unit/fleet/federation/shared-fleet.ts';
 
 const recording = join(import.meta.dirname, '../fixtures/formats/listed-pins-1');

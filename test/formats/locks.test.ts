@@ -1,12 +1,12 @@
 /** The recording of locks and of a shared join token is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { shownLock } from '../../src/locks/rows.ts';
-import { lockEpochRow, lockRows } from '../../src/wire/lock.ts';
-import type { RowKind } from '../../src/wire/row.ts';
-import { sharedTokenRows } from '../../src/wire/shared-token.ts';
-import { createBench, epoch } from '../unit/catalog/log-writer.ts';
+import { lockEpochRow, lockRows } from '#base/wire/fleet/lock.ts';
+import type { RowKind } from '#base/wire/row.ts';
+import { sharedTokenRows } from '#base/wire/trust/shared-token.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { shownLock } from '#fleet/locks/rows.ts';
+import { createBench, epoch } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('locks-1 opens from its snapshot', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { writeSparse } from '../daemons/encoder-oracle.ts';
-import { partOf } from '../unit/content/formats/large-files.ts';
+import { partOf } from '../unit/content/ipld/large-files.ts';
 import { first, openRecording, malformedBytes as size } from './recorded-clusters.ts';
 
 const { cluster, facts, run, clientOf } = await openRecording('stopped-cluster-1');

@@ -2,14 +2,14 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { namesFind } from '../../src/catalog/names.ts';
-import { readNameKey } from '../../src/content/ipns/records.ts';
-import { fallbackVersionOf, versionMadeBy } from '../../src/names/rules.ts';
-import type { Command } from '../../src/wire/command.ts';
-import type { AuthorityPair } from '../../src/wire/enrolment.ts';
-import { useNodes } from '../unit/names/cluster.ts';
-import { asMaster } from '../unit/names/masters.ts';
+import { present } from '#base/assert.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import type { AuthorityPair } from '#base/wire/trust/enrolment.ts';
+import { namesFind } from '#cluster/catalog/names/names.ts';
+import { readNameKey } from '#content/ipns/records.ts';
+import { fallbackVersionOf, versionMadeBy } from '#files/names/rules.ts';
+import { useNodes } from '../unit/files/names/cluster.ts';
+import { asMaster } from '../unit/files/names/masters.ts';
 import { readJson } from './readers.ts';
 import { editedCids, recordedCids } from './recorded-names.ts';
 

@@ -2,13 +2,9 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import {
-  createPackLoader,
-  createPackReader,
-  listDerived,
-} from '../../src/search/packs/pack-reader.ts';
-import { putRow, type Values } from '../../src/search/plan/rows.ts';
-import { packedKinds } from '../../src/wire/reserved-keys.ts';
+import { packedKinds } from '#base/wire/reserved-keys.ts';
+import { createPackLoader, createPackReader, listDerived } from '#search/packs/pack-reader.ts';
+import { putRow, type Values } from '#search/plan/rows.ts';
 import { named } from '../search-conformance/fixture.ts';
 import { setUp } from '../unit/search/local/index-fixture.ts';
 import { readJson } from './readers.ts';

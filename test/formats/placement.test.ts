@@ -2,11 +2,11 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { queries } from '../../src/catalog/queries.ts';
-import { moveOf } from '../../src/replication/plan/moves.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { cidOf, createBench } from '../unit/catalog/log-writer.ts';
+import { present } from '#base/assert.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { moveOf } from '#replication/plan/moves.ts';
+import { cidOf, createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 const folder = join(import.meta.dirname, '../fixtures/formats');

@@ -6,23 +6,23 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { QueryArgs } from '../../src/catalog/queries.ts';
-import { loadIdentity } from '../../src/mesh/identity.ts';
-import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
-import { openStores } from '../../src/node/datadir/stores.ts';
-import { verifyBackup } from '../../src/operations/recovery/restore.ts';
-import { installCatalog } from '../../src/operations/recovery/seed-log.ts';
-import { openCatalogStore } from '../../src/store/catalog-store.ts';
-import { openEventStore } from '../../src/store/event-store.ts';
-import { decodeMessage } from '../../src/wire/consensus-message.ts';
-import { decodeCall } from '../../src/wire/frame.ts';
-import { decodeGossip, decodeSignedRecord } from '../../src/wire/gossip.ts';
+import { decodeMessage } from '#base/wire/cluster/consensus-message.ts';
+import { decodeGossip, decodeSignedRecord } from '#base/wire/cluster/gossip.ts';
 import {
   decodeNodeMessage,
   helloSchema,
   orderSchema,
   reportSchema,
-} from '../../src/wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import { decodeCall } from '#base/wire/encoding/frame.ts';
+import type { QueryArgs } from '#cluster/catalog/queries.ts';
+import { openDataFolder } from '#cluster/datadir/data-folder.ts';
+import { openStores } from '#cluster/datadir/stores.ts';
+import { openCatalogStore } from '#cluster/log/catalog-store.ts';
+import { openEventStore } from '#cluster/log/event-store.ts';
+import { loadIdentity } from '#cluster/mesh/identity.ts';
+import { verifyBackup } from '#fleet/operations/recovery/restore.ts';
+import { installCatalog } from '#fleet/operations/recovery/seed-log.ts';
 import type { Sample } from './samples.ts';
 
 const decoders: Record<Sample['decoder'], (bytes: Uint8Array) => unknown> = {

@@ -1,6 +1,6 @@
 /** The part of an agent's recording with buckets, S3 keys, tags, a policy and an open upload. */
 import { hash } from 'node:crypto';
-import { assert } from '../../src/base/assert.ts';
+import { assert } from '#base/assert.ts';
 import { policyOf } from '../e2e/s3-forms.ts';
 import { completionOf, xmlTexts } from '../e2e/s3-requests.ts';
 import {

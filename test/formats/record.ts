@@ -4,15 +4,15 @@
  */
 import { createReadStream, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SnapshotMeta } from '../../src/consensus/api.ts';
-import { loadIdentity } from '../../src/mesh/identity.ts';
-import type { MemberFile } from '../../src/node/datadir/data-folder.ts';
-import { openStores, type Stores } from '../../src/node/datadir/stores.ts';
-import { encodeBackup } from '../../src/store/backup-file.ts';
-import { openEventStore } from '../../src/store/event-store.ts';
-import { writeDurably } from '../../src/system/durable-file.ts';
-import { version } from '../../src/system/version.ts';
-import type { Entry } from '../../src/wire/entry.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { version } from '#base/system/version.ts';
+import type { Entry } from '#base/wire/cluster/entry.ts';
+import type { SnapshotMeta } from '#cluster/consensus/api.ts';
+import type { MemberFile } from '#cluster/datadir/data-folder.ts';
+import { openStores, type Stores } from '#cluster/datadir/stores.ts';
+import { encodeBackup } from '#cluster/log/backup-file.ts';
+import { openEventStore } from '#cluster/log/event-store.ts';
+import { loadIdentity } from '#cluster/mesh/identity.ts';
 import { read, readBackup, readFolder, readSnapshotFile } from './readers.ts';
 import { clusterId, configurationOf, entriesOf, epoch, samples } from './samples.ts';
 

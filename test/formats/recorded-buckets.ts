@@ -1,6 +1,6 @@
 /** What the recording of an agent's buckets and its test have in common. */
 import { hash } from 'node:crypto';
-import { assert } from '../../src/base/assert.ts';
+import { assert } from '#base/assert.ts';
 import {
   amzTimeOf,
   type S3Answer,

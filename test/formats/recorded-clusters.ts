@@ -1,7 +1,7 @@
 /** Starts the current program on the data folders of a stopped cluster of an early release. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { createClient } from '../../src/client/index.ts';
+import { createClient } from '#api/client/index.ts';
 import { type ClusterOptions, createCluster } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { readJson } from './readers.ts';

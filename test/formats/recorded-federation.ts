@@ -1,10 +1,10 @@
 /** What the recording of an agent's federation and its test have in common. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
-import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
-import { allocationSchema, type ClusterAllocation } from '../../src/daemons/cluster/rest.ts';
-import { runExecutable } from '../../src/system/run.ts';
+import { present } from '#base/assert.ts';
+import { runExecutable } from '#base/system/run.ts';
+import { cidText, parseCid } from '#content/ipld/cid-text.ts';
+import { allocationSchema, type ClusterAllocation } from '#daemons/cluster/rest.ts';
 import { daemonBinary } from '../daemons/binaries.ts';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { ctlFlagsOf, fetchAsOwner } from '../e2e/owner.ts';

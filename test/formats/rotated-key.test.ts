@@ -1,9 +1,9 @@
 /** The recording of a rotated network key is read, and gives ipfs-cluster the same secret. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createLaunchNotes } from '../../src/fleet/federation/federation.ts';
-import { clusterSecretOf, isMadeAfter } from '../../src/wire/key-marks.ts';
-import { networkKeyFingerprint } from '../../src/wire/network-key.ts';
+import { clusterSecretOf, isMadeAfter } from '#base/wire/trust/key-marks.ts';
+import { networkKeyFingerprint } from '#base/wire/trust/network-key.ts';
+import { createLaunchNotes } from '#fleet/federation/federation.ts';
 import { readJson } from './readers.ts';
 
 const folder = join(import.meta.dirname, '../fixtures/formats/rotated-key-1');

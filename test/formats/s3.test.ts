@@ -2,17 +2,17 @@
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { uploadRowId, uploadRows } from '../../src/catalog/upload-rows.ts';
-import { parseCid } from '../../src/content/formats/cid-text.ts';
-import { decodeEntryNode } from '../../src/content/formats/objects/object-node.ts';
-import { objectAt } from '../../src/content/formats/objects/stored-object.ts';
-import { createFolderBlocks } from '../../src/content/formats/tree-edit/folder-blocks.ts';
-import { tagsOf } from '../../src/s3/http/tagging.ts';
-import { corsRows } from '../../src/wire/cors-rules.ts';
-import { idInAccessKey } from '../../src/wire/s3-key.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
-import { createTestAgent } from '../unit/http/test-agent.ts';
+import { tagsOf } from '#api/s3/tagging.ts';
+import { corsRows } from '#base/wire/files/cors-rules.ts';
+import { idInAccessKey } from '#base/wire/trust/s3-key.ts';
+import { uploadRowId, uploadRows } from '#cluster/catalog/names/upload-rows.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { parseCid } from '#content/ipld/cid-text.ts';
+import { decodeEntryNode } from '#content/ipld/objects/object-node.ts';
+import { objectAt } from '#content/ipld/objects/stored-object.ts';
+import { createFolderBlocks } from '#content/ipld/tree-edit/folder-blocks.ts';
+import { createTestAgent } from '../unit/api/http/test-agent.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('s3-1', async () => {

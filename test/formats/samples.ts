@@ -4,13 +4,13 @@
  * only what changed.
  */
 import { encode as encodeCbor } from 'cborg';
-import { encodeEnvelope } from '../../src/wire/command.ts';
-import { type Configuration, encodeConfiguration } from '../../src/wire/configuration.ts';
-import { encodeMessage, type Message } from '../../src/wire/consensus-message.ts';
-import { chainStart, type Entry, type EntryKind, makeEntry } from '../../src/wire/entry.ts';
-import { encodeCall } from '../../src/wire/frame.ts';
-import { encodeGossip, encodeSignedRecord, encodeStatement } from '../../src/wire/gossip.ts';
-import type { Certificate } from '../../src/wire/member.ts';
+import { encodeEnvelope } from '#base/wire/cluster/command.ts';
+import { type Configuration, encodeConfiguration } from '#base/wire/cluster/configuration.ts';
+import { encodeMessage, type Message } from '#base/wire/cluster/consensus-message.ts';
+import { chainStart, type Entry, type EntryKind, makeEntry } from '#base/wire/cluster/entry.ts';
+import { encodeGossip, encodeSignedRecord, encodeStatement } from '#base/wire/cluster/gossip.ts';
+import type { Certificate } from '#base/wire/cluster/member.ts';
+import { encodeCall } from '#base/wire/encoding/frame.ts';
 
 export const clusterId = 'c1'.repeat(16);
 export const epoch = 'e1'.repeat(16);

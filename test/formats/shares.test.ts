@@ -2,11 +2,11 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { createShareFinder } from '../../src/publish/shares/shared-content.ts';
-import type { Command } from '../../src/wire/command.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
-import { createTestAgent } from '../unit/http/test-agent.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { createShareFinder } from '#files/publish/shares/shared-content.ts';
+import { createTestAgent } from '../unit/api/http/test-agent.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 interface Recording {

@@ -9,7 +9,7 @@ import { ipfsIn } from '../daemons/foreign-daemons.ts';
 import { addFile } from '../e2e/pins.ts';
 import { writePackage } from '../e2e/releases.ts';
 import { blocksOf, storedBlocks } from '../e2e/stored-blocks.ts';
-import { createBlocks, partOf, storeLargeFile } from '../unit/content/formats/large-files.ts';
+import { createBlocks, partOf, storeLargeFile } from '../unit/content/ipld/large-files.ts';
 import { first, malformedBytes, openRecording, patience } from './recorded-clusters.ts';
 
 const programs = new Map<string, string>();

@@ -1,9 +1,9 @@
 /** What a recorded restore has suspended stays closed. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { queries } from '../../src/catalog/queries.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
-import { createTestAgent } from '../unit/http/test-agent.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { createTestAgent } from '../unit/api/http/test-agent.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
 test('suspended-1 opens nothing, and lists one of each kind', async () => {

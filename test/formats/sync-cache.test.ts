@@ -1,8 +1,8 @@
 /** The recording of a sync's cache is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readCache } from '../../src/cli/sync/file-cache.ts';
-import { type Listing, localDagOf } from '../../src/cli/sync/local-dag.ts';
+import { readCache } from '#cli/sync/file-cache.ts';
+import { type Listing, localDagOf } from '#cli/sync/local-dag.ts';
 import { readJson } from './readers.ts';
 
 test('sync-cache-2 gives the root without a read, and its folders are still encoded so', async () => {

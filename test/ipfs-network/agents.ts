@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type Client, createClient } from '../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import {
   type Cluster,
   type ClusterOptions,

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
-import { createNetworkService } from '../../src/content/transfer/network/network-service.ts';
-import { createSemaphore } from '../../src/system/semaphore.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { createNetworkService } from '#content/transfer/network/network-service.ts';
 import { type Agents, areAnnounced, eventually, startFront } from './agents.ts';
 import { startAnnouncer } from './announcing.ts';
 

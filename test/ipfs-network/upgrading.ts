@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { execa } from 'execa';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { addFile } from '../daemons/add-file.ts';
 import { daemonsFolder } from '../daemons/binaries.ts';
 import { ipfsIn, startKubo } from '../daemons/foreign-daemons.ts';

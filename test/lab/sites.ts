@@ -2,7 +2,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { createNetwork, httpPort, meshPort, type Network } from '../chaos/network.ts';
 import type { Wire } from '../chaos/wire.ts';
 import { type Cluster, type ClusterOptions, createCluster } from '../e2e/cluster.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, vi } from 'vitest';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { freePorts } from '../e2e/ports.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';
 import { type Block, missingLines } from './blocks.ts';

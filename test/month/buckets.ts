@@ -1,7 +1,7 @@
 /** The users of the buckets. Each keeps about as many objects as it began with, and knows them. */
 import { randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import { type S3Answer, xmlTexts } from '../e2e/s3-requests.ts';
 import { type MonthCluster, master } from './cluster.ts';
 

@@ -1,7 +1,7 @@
 /** One wall clock for all agents and commands of a test, which the test sets forward. */
 import { globSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 
 export const dayMs = 86_400_000;
 

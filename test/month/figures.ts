@@ -1,7 +1,7 @@
 /** What the nodes use, read from their folders and from /proc. */
 import { globSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { catalogLimits } from '../../src/catalog/limits.ts';
+import { catalogLimits } from '#cluster/catalog/limits.ts';
 import { catalogRowsIn } from '../e2e/catalog-rows.ts';
 import type { ClusterNode } from '../e2e/cluster.ts';
 import { nodes as nodeNames } from './cluster.ts';

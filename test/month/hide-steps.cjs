@@ -1,6 +1,6 @@
 /**
  * An agent takes a step of the wall clock for a suspension, and gives up its leases and proofs. It
- * watches the larger of two gains, of wall time and of boot time (src/system/system-clock.ts). Here
+ * watches the larger of two gains, of wall time and of boot time (src/base/system/system-clock.ts). Here
  * boot time gains ten years right after its first reading, so no later step shows.
  */
 const os = require('node:os');

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { FileHits, IndexingStatus, IndexTotals } from '../../src/search/api.ts';
+import type { FileHits, IndexingStatus, IndexTotals } from '#search/api.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
 import { createOpenSearch } from './server.ts';

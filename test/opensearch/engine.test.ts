@@ -1,14 +1,14 @@
 /** The conformance suite on a real OpenSearch with two shards, and how its index is kept in step. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { indexSchema } from '../../src/node/config/search-schema.ts';
-import { createOpenSearchClient } from '../../src/search/opensearch/client.ts';
-import type { Document } from '../../src/search/opensearch/documents.ts';
-import { createEngine } from '../../src/search/opensearch/engine.ts';
-import { createIndexApi, indexNameOf } from '../../src/search/opensearch/index-api.ts';
-import { createBacklog } from '../../src/search/opensearch/remote-index.ts';
-import { putRow, removeRow } from '../../src/search/plan/rows.ts';
-import type { SimpleCommand } from '../../src/wire/command.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import { indexSchema } from '#cluster/config/search-schema.ts';
+import { createOpenSearchClient } from '#search/opensearch/client.ts';
+import type { Document } from '#search/opensearch/documents.ts';
+import { createEngine } from '#search/opensearch/engine.ts';
+import { createIndexApi, indexNameOf } from '#search/opensearch/index-api.ts';
+import { createBacklog } from '#search/opensearch/remote-index.ts';
+import { putRow, removeRow } from '#search/plan/rows.ts';
 import {
   chunk,
   createCatalogFile,
@@ -19,7 +19,7 @@ import {
 } from '../search-conformance/fixture.ts';
 import { testQueries } from '../search-conformance/queries.ts';
 import { testRealFiles } from '../search-conformance/real-files.ts';
-import { cidOf } from '../unit/catalog/log-writer.ts';
+import { cidOf } from '../unit/cluster/catalog/log-writer.ts';
 import { createOpenSearch } from './server.ts';
 
 const server = await createOpenSearch();

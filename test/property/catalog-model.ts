@@ -2,7 +2,12 @@
  * A dumb second implementation of the catalog's commands on plain maps, to compare answers with.
  * Small on purpose: no digest, no eviction, a batch copies everything.
  */
-import type { Command, CommandResult, Envelope, SimpleCommand } from '../../src/wire/command.ts';
+import type {
+  Command,
+  CommandResult,
+  Envelope,
+  SimpleCommand,
+} from '#base/wire/cluster/command.ts';
 
 interface ModelPin {
   min: number;

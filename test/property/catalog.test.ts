@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { decode as decodeCbor } from 'cborg';
 import { expect, test } from 'vitest';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
-import { openCatalog } from '../../src/catalog/catalog.ts';
-import { type CatalogLimits, catalogLimits } from '../../src/catalog/limits.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
 import {
   type Command,
   decodeResult,
   type Envelope,
   encodeEnvelope,
   type SimpleCommand,
-} from '../../src/wire/command.ts';
-import { chainStart, type Entry, makeEntry } from '../../src/wire/entry.ts';
+} from '#base/wire/cluster/command.ts';
+import { chainStart, type Entry, makeEntry } from '#base/wire/cluster/entry.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { type CatalogLimits, catalogLimits } from '#cluster/catalog/limits.ts';
 import { answerOf, createModel } from './catalog-model.ts';
 
 const sessions = ['a', 'b', 'c'].map((letter) => letter.repeat(32));

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { decode as decodeCborg, encode as encodeCborg } from 'cborg';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decode, encode } from '../../src/wire/cbor.ts';
+import { decode, encode } from '#base/wire/encoding/cbor.ts';
 
 const numbers = fc.oneof(
   fc.integer(),

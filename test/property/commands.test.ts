@@ -6,12 +6,12 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import type { CatalogLimits } from '../../src/catalog/limits.ts';
-import { commandSchema } from '../../src/wire/command.ts';
-import { configurationSchema } from '../../src/wire/configuration.ts';
-import { networkKeyFingerprint } from '../../src/wire/network-key.ts';
+import { commandSchema } from '#base/wire/cluster/command.ts';
+import { configurationSchema } from '#base/wire/cluster/configuration.ts';
+import { networkKeyFingerprint } from '#base/wire/trust/network-key.ts';
+import type { CatalogLimits } from '#cluster/catalog/limits.ts';
 import { certificateOf } from '../scenario/cluster.ts';
-import { createBench } from '../unit/catalog/log-writer.ts';
+import { createBench } from '../unit/cluster/catalog/log-writer.ts';
 
 /** What is looked at of a JSON schema. */
 interface Shape {

@@ -3,9 +3,9 @@
  * transfers, admissions and forgetting, with proposals and reads all the while. Safety is checked
  * after every piece of the run, liveness after the faults end.
  */
-import { createPrng, type Prng } from '../../src/base/prng.ts';
-import type { ConsensusEvent } from '../../src/consensus/api.ts';
-import type { Role } from '../../src/wire/member.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { ConsensusEvent } from '#cluster/consensus/api.ts';
 import { type Cluster, formed, type SimNode } from '../scenario/cluster.ts';
 
 const shapes: Record<string, Role>[] = [

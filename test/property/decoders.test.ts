@@ -6,10 +6,10 @@
 import { readdirSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { AgentError } from '../../src/base/error.ts';
-import { createPrng } from '../../src/base/prng.ts';
-import { CauseError } from '../../src/daemons/cause.ts';
-import { usesMin } from '../../src/wire/hot-schema.ts';
+import { AgentError } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import { usesMin } from '#base/wire/encoding/hot-schema.ts';
+import { CauseError } from '#daemons/cause.ts';
 import { fuzzInputs, testSeed } from '../seed.ts';
 import { corpusFolder, type Kept, lineOf, readCorpus } from './decoders/corpus.ts';
 import { excessOf, heldBytes } from './decoders/cost.ts';

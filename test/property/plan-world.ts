@@ -4,21 +4,21 @@
  * minute. Every deletion is checked: at least `min` other disks must hold the pin.
  */
 import { DatabaseSync } from 'node:sqlite';
-import { assert } from '../../src/base/assert.ts';
-import type { Prng } from '../../src/base/prng.ts';
-import { openCatalog } from '../../src/catalog/catalog.ts';
-import { queries } from '../../src/catalog/queries.ts';
-import { mayDrop, type PinRecord } from '../../src/catalog/query-pins.ts';
-import { type Action, commandOf } from '../../src/replication/plan/action.ts';
-import type { NodeView } from '../../src/replication/plan/observed.ts';
-import { createPlanRound, type Plan } from '../../src/replication/plan/replication.ts';
+import { assert } from '#base/assert.ts';
+import type { Prng } from '#base/prng.ts';
 import {
   type CommandResult,
   decodeResult,
   encodeEnvelope,
   type SimpleCommand,
-} from '../../src/wire/command.ts';
-import { chainStart, type EntryKind, makeEntry } from '../../src/wire/entry.ts';
+} from '#base/wire/cluster/command.ts';
+import { chainStart, type EntryKind, makeEntry } from '#base/wire/cluster/entry.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { mayDrop, type PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { type Action, commandOf } from '#replication/plan/action.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { createPlanRound, type Plan } from '#replication/plan/replication.ts';
 import {
   type CopyView,
   copy,

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
-import type { PinRecord } from '../../src/catalog/query-pins.ts';
-import type { Action } from '../../src/replication/plan/action.ts';
-import type { NodeView } from '../../src/replication/plan/observed.ts';
-import { planReplication } from '../../src/replication/plan/replication.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { Action } from '#replication/plan/action.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { planReplication } from '#replication/plan/replication.ts';
 import { runsWholeTables } from '../tables.ts';
 import { type CopyView, node as plainNode, withCopies } from '../unit/replication/plan/cluster.ts';
 import { createPlanWorld, graceRounds, type PlanWorld } from './plan-world.ts';

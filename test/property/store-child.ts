@@ -3,10 +3,17 @@
  * durable and applied. Run by store-kill.test.ts.
  */
 import { join } from 'node:path';
-import { openCatalogStore } from '../../src/store/catalog-store.ts';
-import { openLogStore } from '../../src/store/log-store.ts';
-import { chainStart, makeEntry } from '../../src/wire/entry.ts';
-import { clusterId, epoch, hardState, identity, job, metaAt } from '../unit/store/log-fixture.ts';
+import { chainStart, makeEntry } from '#base/wire/cluster/entry.ts';
+import { openCatalogStore } from '#cluster/log/catalog-store.ts';
+import { openLogStore } from '#cluster/log/log-store.ts';
+import {
+  clusterId,
+  epoch,
+  hardState,
+  identity,
+  job,
+  metaAt,
+} from '../unit/cluster/log/log-fixture.ts';
 
 const dir = process.argv[2] ?? '';
 const log = await openLogStore({

@@ -4,11 +4,11 @@
  * acknowledged, and of the job that was under way all or nothing. Also a disk that gets full.
  */
 import { expect, test } from 'vitest';
-import { createPrng, type Prng } from '../../src/base/prng.ts';
-import type { HardState, PersistJob } from '../../src/consensus/api.ts';
-import type { LogStore } from '../../src/store/api.ts';
-import { openLogStore } from '../../src/store/log-store.ts';
-import { chainStart, type Entry } from '../../src/wire/entry.ts';
+import { createPrng, type Prng } from '#base/prng.ts';
+import { chainStart, type Entry } from '#base/wire/cluster/entry.ts';
+import type { HardState, PersistJob } from '#cluster/consensus/api.ts';
+import type { LogStore } from '#cluster/log/api.ts';
+import { openLogStore } from '#cluster/log/log-store.ts';
 import {
   clusterId,
   entries,
@@ -17,8 +17,8 @@ import {
   identity,
   job,
   metaAt,
-} from '../unit/store/log-fixture.ts';
-import { MemoryDisk } from '../unit/store/memory-disk.ts';
+} from '../unit/cluster/log/log-fixture.ts';
+import { MemoryDisk } from '../unit/cluster/log/memory-disk.ts';
 
 const processes = { self: () => ({ pid: 1, started: '1', boot: '1' }), alive: () => false };
 

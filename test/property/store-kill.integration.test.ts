@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { withFolder } from '../unit/store/log-fixture.ts';
+import { withFolder } from '../unit/cluster/log/log-fixture.ts';
 
 interface Life {
   readonly opened: readonly number[];

@@ -9,7 +9,7 @@ import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { present } from '../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { until } from '../e2e/ask.ts';
 import { freePorts } from '../e2e/ports.ts';
 import type { S3Key, S3Target } from '../e2e/s3-requests.ts';

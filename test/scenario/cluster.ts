@@ -4,7 +4,16 @@
  * restarts are commands. It decides nothing by chance: the same calls give the same run.
  */
 
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
+import { decodeConfiguration, encodeConfiguration } from '#base/wire/cluster/configuration.ts';
+import {
+  decodeMessage,
+  encodeMessage,
+  type Message,
+} from '#base/wire/cluster/consensus-message.ts';
+import { type Entry, makeEntry } from '#base/wire/cluster/entry.ts';
+import type { Certificate } from '#base/wire/cluster/member.ts';
+import { type Role, rankOf, rightsOf, roles } from '#base/wire/cluster/member.ts';
 import type {
   Consensus,
   ConsensusEvent,
@@ -16,14 +25,9 @@ import type {
   ReadOutcome,
   SnapshotMeta,
   Timing,
-} from '../../src/consensus/api.ts';
-import { createConsensus } from '../../src/consensus/consensus.ts';
-import { defaultTiming } from '../../src/consensus/timing.ts';
-import { decodeConfiguration, encodeConfiguration } from '../../src/wire/configuration.ts';
-import { decodeMessage, encodeMessage, type Message } from '../../src/wire/consensus-message.ts';
-import { type Entry, makeEntry } from '../../src/wire/entry.ts';
-import type { Certificate } from '../../src/wire/member.ts';
-import { type Role, rankOf, rightsOf, roles } from '../../src/wire/member.ts';
+} from '#cluster/consensus/api.ts';
+import { createConsensus } from '#cluster/consensus/consensus.ts';
+import { defaultTiming } from '#cluster/consensus/timing.ts';
 
 export interface Disk {
   hardState: HardState;

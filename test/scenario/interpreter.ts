@@ -22,12 +22,12 @@
  * status, logs, outcomes
  */
 
-import type { ConsensusEvent, LocalConditions, Outcome } from '../../src/consensus/api.ts';
-import { reportOf } from '../../src/consensus/explain-election.ts';
-import { goodConditions } from '../../src/consensus/state.ts';
-import { modeOf } from '../../src/status/mode.ts';
-import type { Message } from '../../src/wire/consensus-message.ts';
-import { type Role, roles } from '../../src/wire/member.ts';
+import type { Message } from '#base/wire/cluster/consensus-message.ts';
+import { type Role, roles } from '#base/wire/cluster/member.ts';
+import type { ConsensusEvent, LocalConditions, Outcome } from '#cluster/consensus/api.ts';
+import { reportOf } from '#cluster/consensus/explain-election.ts';
+import { goodConditions } from '#cluster/consensus/state.ts';
+import { modeOf } from '#fleet/status/mode.ts';
 import { Cluster, formed, type SimNode } from './cluster.ts';
 
 const isRole = (text: string): text is Role => roles.some((role) => role === text);

@@ -5,31 +5,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { onTestFinished } from 'vitest';
-import { present } from '../../src/base/assert.ts';
-import { AgentError } from '../../src/base/error.ts';
-import { openCatalog } from '../../src/catalog/catalog.ts';
-import { queries } from '../../src/catalog/queries.ts';
-import type { FileQuery, VectorQuery } from '../../src/search/api.ts';
-import type { FileQueries } from '../../src/search/file-engine.ts';
-import type { Meaning } from '../../src/search/find-files.ts';
-import { createRowReader } from '../../src/search/jobs/row-reader.ts';
-import { encodePack } from '../../src/search/packs/format.ts';
-import {
-  divide,
-  type PackedRow,
-  packedKindOf,
-  packNameOf,
-  summaryOf,
-} from '../../src/search/plan/packs.ts';
-import { cidIn, idOf, putRow, removeRow } from '../../src/search/plan/rows.ts';
-import { bytesOfVector } from '../../src/search/plan/vectors.ts';
+import { present } from '#base/assert.ts';
+import { AgentError } from '#base/error.ts';
 import {
   type Command,
   type CommandResult,
   decodeResult,
   type SimpleCommand,
-} from '../../src/wire/command.ts';
-import { createLogWriter, pin, sessionA } from '../unit/catalog/log-writer.ts';
+} from '#base/wire/cluster/command.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import type { FileQuery, VectorQuery } from '#search/api.ts';
+import type { FileQueries } from '#search/file-engine.ts';
+import type { Meaning } from '#search/find-files.ts';
+import { createRowReader } from '#search/jobs/row-reader.ts';
+import { encodePack } from '#search/packs/format.ts';
+import { divide, type PackedRow, packedKindOf, packNameOf, summaryOf } from '#search/plan/packs.ts';
+import { cidIn, idOf, putRow, removeRow } from '#search/plan/rows.ts';
+import { bytesOfVector } from '#search/plan/vectors.ts';
+import { createLogWriter, pin, sessionA } from '../unit/cluster/catalog/log-writer.ts';
 
 /** Stands in for the content engine. */
 export function createMemoryPacks() {

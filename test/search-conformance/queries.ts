@@ -1,8 +1,8 @@
 /** Queries, filters and answers, which are the same with every engine. */
 import { expect, test } from 'vitest';
-import { idOf, keyOf, removeRow } from '../../src/search/plan/rows.ts';
-import { temporaryName } from '../../src/wire/pin-kind.ts';
-import { cidOf } from '../unit/catalog/log-writer.ts';
+import { temporaryName } from '#base/wire/files/pin-kind.ts';
+import { idOf, keyOf, removeRow } from '#search/plan/rows.ts';
+import { cidOf } from '../unit/cluster/catalog/log-writer.ts';
 import { chunk, file, named, type SetUp } from './fixture.ts';
 
 const c1 = cidOf(1);

@@ -2,12 +2,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { FileQuery } from '../../src/search/api.ts';
-import { extract } from '../../src/search/extract/extract-text.ts';
-import { detectMediaType } from '../../src/search/extract/media-type.ts';
-import { idOf, putRow } from '../../src/search/plan/rows.ts';
-import { bytesOfVector } from '../../src/search/plan/vectors.ts';
-import { cidOf, pin } from '../unit/catalog/log-writer.ts';
+import type { FileQuery } from '#search/api.ts';
+import { extract } from '#search/extract/extract-text.ts';
+import { detectMediaType } from '#search/extract/media-type.ts';
+import { idOf, putRow } from '#search/plan/rows.ts';
+import { bytesOfVector } from '#search/plan/vectors.ts';
+import { cidOf, pin } from '../unit/cluster/catalog/log-writer.ts';
 import type { SetUp } from './fixture.ts';
 
 const fixtures = join(import.meta.dirname, '../fixtures/search');

@@ -1,7 +1,7 @@
 /** Cut links: the whole table of 3 nodes, a sample of 4 and 5, and the shapes themselves. */
 import { describe, expect, test } from 'vitest';
-import { createPrng } from '../../src/base/prng.ts';
-import { runCutTable } from '../../src/sim/cut-table.ts';
+import { createPrng } from '#base/prng.ts';
+import { runCutTable } from './cut-table.ts';
 
 const whole = { sample: null, stride: 1, part: 0 } as const;
 

@@ -1,9 +1,9 @@
 /** The planted bugs still fit the sources they break. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { plant, plantedBugs } from '../../src/sim/bugs/bugs.ts';
-import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
-import { scenarios } from '../../src/sim/scenarios/scenarios.ts';
+import { plant, plantedBugs } from './bugs/bugs.ts';
+import { replicationScenarios } from './replication/scenarios.ts';
+import { scenarios } from './scenarios/scenarios.ts';
 
 const source = (file: string): string =>
   readFileSync(new URL(`../../src/${file}`, import.meta.url), 'utf8');

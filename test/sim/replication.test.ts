@@ -1,9 +1,9 @@
 /** The holders and the leader in the simulator: the scenarios and fixed seeds. */
 import { expect, test } from 'vitest';
-import { runReplicationSeed } from '../../src/sim/replication/run-replication.ts';
-import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
-import { runScenarios } from '../../src/sim/scenarios/scenarios.ts';
 import { runsWholeTables } from '../tables.ts';
+import { runReplicationSeed } from './replication/run-replication.ts';
+import { replicationScenarios } from './replication/scenarios.ts';
+import { runScenarios } from './scenarios/scenarios.ts';
 
 const seeds = runsWholeTables ? 20 : 8;
 

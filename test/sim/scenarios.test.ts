@@ -1,6 +1,6 @@
 /** The directed scenarios of the simulator. */
 import { expect, test } from 'vitest';
-import { runScenarios, scenarios } from '../../src/sim/scenarios/scenarios.ts';
+import { runScenarios, scenarios } from './scenarios/scenarios.ts';
 
 test('every directed scenario passes', () => {
   const results = runScenarios();

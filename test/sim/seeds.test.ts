@@ -1,8 +1,8 @@
 /** Fixed seeds through the whole simulator, and three that follow BELLWETHER_SEED. */
 import { describe, expect, test } from 'vitest';
-import { faultKinds } from '../../src/sim/faults.ts';
-import { runSeed } from '../../src/sim/run-seed.ts';
 import { testSeed } from '../seed.ts';
+import { faultKinds } from './faults.ts';
+import { runSeed } from './run-seed.ts';
 
 const fixed = Array.from({ length: 20 }, (_, i) => 1 + i);
 const largeFrom = 1_000_000 + testSeed;

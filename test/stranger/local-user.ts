@@ -5,12 +5,12 @@
 import { chmodSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import * as clusterApi from '../../src/http/compat/cluster/dialect.ts';
-import * as kuboApi from '../../src/http/compat/kubo/dialect.ts';
+import * as clusterApi from '#api/http/compat/cluster/dialect.ts';
+import * as kuboApi from '#api/http/compat/kubo/dialect.ts';
 import { type Cluster, getJson } from '../e2e/cluster.ts';
 import { credentialsIn } from '../e2e/owner.ts';
 import { nodeBinary } from '../e2e/program.ts';
-import { createTestAgent } from '../unit/http/test-agent.ts';
+import { createTestAgent } from '../unit/api/http/test-agent.ts';
 import type { Attempt, Listener, Plan, Seen } from './probe.ts';
 import type { Secrets } from './secrets.ts';
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import type { DaemonView } from '../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import { daemonsFolder } from '../daemons/binaries.ts';
 import { ipfsIn } from '../daemons/foreign-daemons.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';

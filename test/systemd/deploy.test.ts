@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { daemonsFolder } from '../daemons/binaries.ts';
 import { createMachines, type Machine } from './machines.ts';
 import { buildPackages, type Packages } from './packages.ts';

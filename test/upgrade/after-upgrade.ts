@@ -1,7 +1,7 @@
 /** What must hold for a cluster after its rolling upgrade. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import { createClient } from '../../src/client/index.ts';
+import { createClient } from '#api/client/index.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 import { newcomer, type Upgraded } from './rolling-upgrade.ts';
 

@@ -3,9 +3,7 @@
  * signature is a number in one list, taken for good. What a node holds, offers and lacks is decided
  * by the store that agents have. Bytes are as many as with real signatures.
  */
-import type { Ms, PeerId } from '../../src/base/brand.ts';
-import { createRecordStore } from '../../src/mesh/record-store.ts';
-import type { Records } from '../../src/mesh/records.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
 import {
   compareAge,
   encodeSignedRecord,
@@ -13,7 +11,9 @@ import {
   type GossipRecord,
   type GossipTopic,
   type SignedRecord,
-} from '../../src/wire/gossip.ts';
+} from '#base/wire/cluster/gossip.ts';
+import { createRecordStore } from '#cluster/mesh/record-store.ts';
+import type { Records } from '#cluster/mesh/records.ts';
 
 const signatureBytes = 64;
 const cluster = '0123456789abcdef0123456789abcdef';

@@ -2,7 +2,7 @@
  * A clock that stands still while anything runs: what is due next runs next, however long it takes.
  * What is asynchronous is awaited, so that a run follows from its seed alone.
  */
-import type { Ms } from '../../src/base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 export interface VirtualClock {
   nowMs(): Ms;

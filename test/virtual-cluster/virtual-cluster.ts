@@ -3,16 +3,16 @@
  * delayed messages, links that close when a process is killed, and loops that stand still: what
  * arrives meanwhile waits, and on waking timers run before what waits, as in Node.
  */
-import { createPrng } from '../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import {
   createFailureDetector,
   type DetectorAction,
   type FailureDetector,
   type HealthMessage,
-} from '../../src/health/rules/failure-detector.ts';
-import { flapsForMs } from '../../src/health/rules/flaps.ts';
-import type { ProbeResult } from '../../src/health/rules/probes.ts';
-import type { MemberState } from '../../src/health/rules/watched-member.ts';
+} from '#cluster/health/rules/failure-detector.ts';
+import { flapsForMs } from '#cluster/health/rules/flaps.ts';
+import type { ProbeResult } from '#cluster/health/rules/probes.ts';
+import type { MemberState } from '#cluster/health/rules/watched-member.ts';
 import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
 
 export interface Change {

@@ -4,9 +4,9 @@
  */
 import { type TopicValidatorFn, TopicValidatorResult } from '@libp2p/gossipsub';
 import { RPC } from '@libp2p/gossipsub/message';
-import type { PeerId } from '../../src/base/brand.ts';
-import type { Prng } from '../../src/base/prng.ts';
-import { gossipDegree, type Host } from '../../src/mesh/host.ts';
+import type { PeerId } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
+import { gossipDegree, type Host } from '#cluster/mesh/host.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 /** Before a frame of 128 to 16,383 bytes. */

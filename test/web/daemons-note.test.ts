@@ -1,6 +1,6 @@
 /** The Overview's figure for daemons agrees with the incidents above it. */
 import { expect, test } from 'vitest';
-import type { StatusPage } from '../../src/status/status-document.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { daemonsNote } from '../../web/src/pages/daemons-note.ts';
 
 test.each([

@@ -1,7 +1,7 @@
 /** Formats numbers, sizes and times. An unknown value is a dash, never a zero. */
-import { sizeOf } from '../../src/base/words.ts';
+import { sizeOf } from '#base/words.ts';
 
-export { plural, shortCid } from '../../src/base/words.ts';
+export { plural, shortCid } from '#base/words.ts';
 
 export const unknown = '–';
 

@@ -1,7 +1,7 @@
 /** The frame of the dashboard: navigation, theme, and the notices that concern every page. */
 import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { StatusPage } from '../../src/status/status-document.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { keepToken, Overlays, tell, tokenFields } from './actions.tsx';
 import { send, storedToken, storeToken } from './api.ts';
 import { type Live, refresh, useLive, useNow } from './live.ts';

@@ -1,5 +1,5 @@
 /** Places in the tree of names and pins, and what lies at them. */
-import type { FileEntry, FolderEntry } from '../../src/client/generated/types.ts';
+import type { FileEntry, FolderEntry } from '#api/client/generated/types.ts';
 import { ApiError, get, urlOf } from './api.ts';
 import { linkTo } from './route.ts';
 

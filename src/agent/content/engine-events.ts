@@ -1,7 +1,8 @@
 /** Passes on what the content engine reports. */
-import type { ReportedEvent } from '../../content/thread/embedded-engine.ts';
-import type { RefusalLog } from '../../node/trust/refusal-log.ts';
-import type { EmitEvent } from '../../wire/event.ts';
+
+import type { EmitEvent } from '#base/wire/event.ts';
+import type { RefusalLog } from '#cluster/trust/refusal-log.ts';
+import type { ReportedEvent } from '#content/thread/embedded-engine.ts';
 
 /** Routes the content engine's refusals to the refusal log, and the rest to the event log. */
 export function engineEvents(

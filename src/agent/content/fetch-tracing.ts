@@ -1,8 +1,8 @@
 /** One span for each attempt to fetch a pin. The first attempt includes its wait in the queue. */
 import { LRUCache } from 'lru-cache';
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import { isTracing, startSpan } from '../../node/telemetry/tracing.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { isTracing, startSpan } from '#cluster/telemetry/tracing.ts';
+import type { ContentEngine } from '#content/api.ts';
 
 /** A pin that is removed meanwhile reports no end, so the oldest attempts are forgotten. */
 const openMax = 10_000;

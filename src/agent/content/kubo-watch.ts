@@ -2,17 +2,17 @@
  * Tells the content engine whether and where this machine's kubo answers. It follows the daemon's
  * state and not single probes, so that one slow answer does not make every copy unavailable.
  */
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import type { KuboLink } from '../../content/stores/kubo/kubo-link.ts';
-import { type Daemon, type DaemonView, presentFailureOf, stuck } from '../../daemons/api.ts';
-import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import { lacksConsent, noConsentText } from '../../daemons/kubo/consent.ts';
-import { type Claim, claimKubo } from '../../daemons/kubo/kubo-claim.ts';
-import type { DaemonOptions } from '../../daemons/options.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { KuboLink } from '#content/stores/kubo/kubo-link.ts';
+import { type Daemon, type DaemonView, presentFailureOf, stuck } from '#daemons/api.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import { lacksConsent, noConsentText } from '#daemons/kubo/consent.ts';
+import { type Claim, claimKubo } from '#daemons/kubo/kubo-claim.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 
 const roundMs: Ms = 250;
 const claimEveryMs: Ms = 5000;

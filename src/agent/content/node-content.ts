@@ -2,17 +2,17 @@
  * Runs this node's content engine, and tells it about the other members. The engine starts and
  * restarts in the background, and reads wait for it.
  */
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { MemberFacts, NodeContent } from '../../content/api.ts';
-import { forwardReads } from '../../content/forward-reads.ts';
-import type { EngineEvent, ReportedEvent } from '../../content/thread/embedded-engine.ts';
-import type { HealthWatch } from '../../health/api.ts';
-import type { Node } from '../../node/node.ts';
-import { createCachedQuery } from '../../node/replica/cached-query.ts';
-import { leaderKnown } from '../../node/replica/leadership.ts';
-import { within } from '../../system/deadline.ts';
-import type { Provider } from '../../wire/provider.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import type { HealthWatch } from '#cluster/health/api.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { createCachedQuery } from '#cluster/replica/cached-query.ts';
+import { leaderKnown } from '#cluster/replica/leadership.ts';
+import type { MemberFacts, NodeContent } from '#content/api.ts';
+import { forwardReads } from '#content/forward-reads.ts';
+import type { EngineEvent, ReportedEvent } from '#content/thread/embedded-engine.ts';
 import { withFetchSpans } from './fetch-tracing.ts';
 import { createNodeEngine, type NodeEngineDeps } from './node-engine.ts';
 import { createStoreConditions } from './store-conditions.ts';

@@ -1,26 +1,26 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
 
 import { join } from 'node:path';
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { ContentEngine, MemberFacts } from '../../content/api.ts';
-import type { KuboLink, KuboOptions } from '../../content/stores/kubo/kubo-link.ts';
-import type { EmbeddedOptions } from '../../content/stores/options.ts';
-import { createEmbeddedEngine, type EngineDeps } from '../../content/thread/embedded-engine.ts';
-import { createRestingEngine } from '../../content/thread/resting-engine.ts';
-import type { Daemon } from '../../daemons/api.ts';
-import { recover, recoverAll } from '../../daemons/cluster/rest.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import { pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
-import type { Claim } from '../../daemons/kubo/kubo-claim.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Config } from '../../node/config/config.ts';
-import { contentWarnings } from '../../node/config/warnings.ts';
-import { listenOf } from '../../node/membership/membership.ts';
-import type { Node } from '../../node/node.ts';
-import { databaseRoom } from '../../node/replica/snapshot-transfer.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createMutex } from '../../system/mutex.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Config } from '#cluster/config/config.ts';
+import { contentWarnings } from '#cluster/config/warnings.ts';
+import { listenOf } from '#cluster/membership/membership.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { databaseRoom } from '#cluster/replica/snapshot-transfer.ts';
+import type { ContentEngine, MemberFacts } from '#content/api.ts';
+import type { KuboLink, KuboOptions } from '#content/stores/kubo/kubo-link.ts';
+import type { EmbeddedOptions } from '#content/stores/options.ts';
+import { createEmbeddedEngine, type EngineDeps } from '#content/thread/embedded-engine.ts';
+import { createRestingEngine } from '#content/thread/resting-engine.ts';
+import type { Daemon } from '#daemons/api.ts';
+import { recover, recoverAll } from '#daemons/cluster/rest.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import { pinNamePrefix } from '#daemons/kubo/agent-pins.ts';
+import type { Claim } from '#daemons/kubo/kubo-claim.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import type { Context } from '../context.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 

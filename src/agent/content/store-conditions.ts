@@ -1,9 +1,9 @@
 /** Keeps what the content thread has said about its own condition, for health and status. */
 
-import type { PeerId } from '../../base/brand.ts';
-import type { StoreConditions } from '../../content/api.ts';
-import type { EngineEvent } from '../../content/thread/embedded-engine.ts';
-import type { Directory } from '../../node/replica/peer-directory.ts';
+import type { PeerId } from '#base/brand.ts';
+import type { Directory } from '#cluster/replica/peer-directory.ts';
+import type { StoreConditions } from '#content/api.ts';
+import type { EngineEvent } from '#content/thread/embedded-engine.ts';
 
 export function createStoreConditions(directory: Directory): {
   note(event: EngineEvent): void;

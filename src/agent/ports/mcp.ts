@@ -1,11 +1,11 @@
 /** Keeps the MCP port open for as long as the agent is a master or a worker. */
 
-import { errorText } from '../../base/error.ts';
-import { connect } from '../../client/connect.ts';
-import { trustOf } from '../../client/trust.ts';
-import type { McpPort } from '../../http/server/mcp-port.ts';
-import type { Config } from '../../node/config/config.ts';
-import { createMutex } from '../../system/mutex.ts';
+import { connect } from '#api/client/connect.ts';
+import { trustOf } from '#api/client/trust.ts';
+import type { McpPort } from '#api/http/server/mcp-port.ts';
+import { errorText } from '#base/error.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import type { Config } from '#cluster/config/config.ts';
 import type { RunningAgent } from '../api.ts';
 
 /** `url` is that of the agent's HTTP API. */
@@ -15,7 +15,7 @@ export async function serveMcp(
   url: string,
   print: (line: string) => void,
 ): Promise<Pick<McpPort, 'close'>> {
-  const { openMcpPort } = await import('../../http/server/mcp-port.ts');
+  const { openMcpPort } = await import('#api/http/server/mcp-port.ts');
   const exclusive = createMutex();
   let isWanted = config.mcp.enabled;
   let open: McpPort | null = null;

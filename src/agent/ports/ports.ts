@@ -3,12 +3,12 @@
  * ipfs-cluster, kubo and S3, and MCP. The code of a port is only loaded if the port is opened.
  */
 
-import type { Agent } from '../../http/agent.ts';
-import type { Dialect } from '../../http/server/dialect.ts';
-import type { HttpServer, HttpServerOptions } from '../../http/server/server.ts';
-import type { TlsCredentials } from '../../node/access/tls-files.ts';
-import { networkInterfaces } from '../../system/network-interfaces.ts';
-import { version } from '../../system/version.ts';
+import type { Agent } from '#api/http/agent.ts';
+import type { Dialect } from '#api/http/server/dialect.ts';
+import type { HttpServer, HttpServerOptions } from '#api/http/server/server.ts';
+import { networkInterfaces } from '#base/system/network-interfaces.ts';
+import { version } from '#base/system/version.ts';
+import type { TlsCredentials } from '#cluster/access/tls-files.ts';
 import type { PortOptions, RunningAgent } from '../api.ts';
 import type { Context } from '../context.ts';
 import { createService, type Part, type Service, started } from '../parts.ts';
@@ -44,7 +44,7 @@ export function createPorts(
 
   /** Throws `port-in-use`. */
   async function listen(port: number, dialect?: LoadDialect): Promise<OpenPort> {
-    const { createHttpServer } = await import('../../http/server/server.ts');
+    const { createHttpServer } = await import('#api/http/server/server.ts');
     const dialectOf = dialect && (await dialect()).createDialect;
     const options: HttpServerOptions = {
       host: config.httpHost,
@@ -78,8 +78,8 @@ export function createPorts(
   return [
     gateway,
     api,
-    compatible(config.clusterApi.port, () => import('../../http/compat/cluster/dialect.ts')),
-    compatible(config.clusterApi.proxyPort, () => import('../../http/compat/kubo/dialect.ts')),
+    compatible(config.clusterApi.port, () => import('#api/http/compat/cluster/dialect.ts')),
+    compatible(config.clusterApi.proxyPort, () => import('#api/http/compat/kubo/dialect.ts')),
     createService(() => serveS3(agent, { config, state }, { print, onBug }), close),
     apiUrl,
     createService(() => serveMcp(agent, config, started(apiUrl), print), close),

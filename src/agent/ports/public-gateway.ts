@@ -1,13 +1,13 @@
 /** Opens the public gateway's port for an agent, and keeps its certificate current. */
 
-import { errorText } from '../../base/error.ts';
-import type { Agent } from '../../http/agent.ts';
-import { watchCertificate } from '../../node/access/served-certificate.ts';
-import { loadTls } from '../../node/access/tls-files.ts';
-import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
-import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
-import type { PublicGateway } from '../../publish/address.ts';
-import { networkInterfaces } from '../../system/network-interfaces.ts';
+import type { Agent } from '#api/http/agent.ts';
+import { errorText } from '#base/error.ts';
+import { networkInterfaces } from '#base/system/network-interfaces.ts';
+import { watchCertificate } from '#cluster/access/served-certificate.ts';
+import { loadTls } from '#cluster/access/tls-files.ts';
+import type { GatewayConfig } from '#cluster/config/gateway-schema.ts';
+import type { AgentMetrics } from '#cluster/telemetry/metrics.ts';
+import type { PublicGateway } from '#files/publish/address.ts';
 import { statusUrlOf } from './status-url.ts';
 
 export interface GatewayService {
@@ -31,11 +31,11 @@ export async function serveGateway(
 ): Promise<GatewayService | null> {
   const { port, host, domain } = config;
   if (port === null) return null;
-  const { createPublicServer } = await import('../../http/gateway/public/server.ts');
-  const { createPublicContent } = await import('../../publish/content.ts');
-  const { createTraffic } = await import('../../publish/traffic.ts');
-  const { openAccessLog } = await import('../../http/gateway/public/access-log.ts');
-  const { visitorLimitsOf } = await import('../../http/gateway/public/visitor-limits.ts');
+  const { createPublicServer } = await import('#api/http/gateway/public/server.ts');
+  const { createPublicContent } = await import('#files/publish/content.ts');
+  const { createTraffic } = await import('#files/publish/traffic.ts');
+  const { openAccessLog } = await import('#api/http/gateway/public/access-log.ts');
+  const { visitorLimitsOf } = await import('#api/http/gateway/public/visitor-limits.ts');
   const limits = visitorLimitsOf(agent, config);
   const traffic = createTraffic(metrics.registry);
   const log = config.accessLog === null ? null : await openAccessLog(config.accessLog, print);

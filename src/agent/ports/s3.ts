@@ -1,10 +1,10 @@
 /** Keeps the S3 port open for as long as the agent is a master or a worker. */
 
-import { errorText } from '../../base/error.ts';
-import type { S3Server } from '../../s3/http/server.ts';
-import { createMutex } from '../../system/mutex.ts';
-import { networkInterfaces } from '../../system/network-interfaces.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { S3Server } from '#api/s3/server.ts';
+import { errorText } from '#base/error.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { networkInterfaces } from '#base/system/network-interfaces.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
 import type { RunningAgent } from '../api.ts';
 import type { Context } from '../context.ts';
 import { certifiedUrlOf, statusUrlOf } from './status-url.ts';
@@ -44,7 +44,7 @@ export async function serveS3(
       return;
     }
     if (open !== null || port === null) return;
-    const { openS3Port } = await import('../../s3/http/server.ts');
+    const { openS3Port } = await import('#api/s3/server.ts');
     open = await openS3Port(agent, { host, port, names, gateway: config.gateway, onBug });
     const leaf = agent.access.certificate?.current().leaf;
     const url = statusUrlOf(host, open.port, networkInterfaces(), leaf ? 'https' : 'http');

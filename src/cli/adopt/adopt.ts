@@ -1,8 +1,8 @@
 /** `adopt ipfs-cluster URL`: prints what will change, then takes the pins and removals. */
 
-import { plural } from '../../base/words.ts';
-import type { Adoption, Client } from '../../client/index.ts';
-import type { TheirPin } from '../../replication/adoption/their-pins.ts';
+import type { Adoption, Client } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
+import type { TheirPin } from '#replication/adoption/their-pins.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { caOf } from '../connection.ts';

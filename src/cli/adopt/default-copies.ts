@@ -1,10 +1,10 @@
 /** Finds the default factors of an ipfs-cluster, and makes them the copies of new pins here. */
 import { join } from 'node:path';
-import type { Client } from '../../client/index.ts';
-import { identityIn, readServiceFile } from '../../daemons/cluster/home.ts';
-import { everywhere, isPart } from '../../replication/adoption/their-pins.ts';
-import { homeFolder } from '../../system/home.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
+import type { Client } from '#api/client/index.ts';
+import { homeFolder } from '#base/system/home.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import { identityIn, readServiceFile } from '#daemons/cluster/home.ts';
+import { everywhere, isPart } from '#replication/adoption/their-pins.ts';
 import type { Io } from '../io.ts';
 import type { TheirCluster } from './their-cluster.ts';
 

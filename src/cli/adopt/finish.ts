@@ -1,9 +1,9 @@
 /** `adopt ipfs-cluster --finish`: checks the copies, and has the nodes take the kubo pins. */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { withoutCode } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import type { Adoption, Client, Pin } from '../../client/index.ts';
+import type { Adoption, Client, Pin } from '#api/client/index.ts';
+import { withoutCode } from '#base/error.ts';
+import { plural } from '#base/words.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { copiesText, hasCopies } from '../copies.ts';

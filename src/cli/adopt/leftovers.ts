@@ -1,7 +1,8 @@
 /** Asks each node which pins stay behind in its kubo, and puts the answers into words. */
-import { errorText } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import type { Client, KuboLeftovers } from '../../client/index.ts';
+
+import type { Client, KuboLeftovers } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { plural } from '#base/words.ts';
 import { clean } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 

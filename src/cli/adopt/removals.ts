@@ -2,8 +2,9 @@
  * The pins that `adopt` finds gone from ipfs-cluster. One peer's list is no evidence of an unpin,
  * since the peer may lag or have lost pins in a crash. So they are named, and go only if confirmed.
  */
-import { plural } from '../../base/words.ts';
-import type { AdoptedRemovals, Client } from '../../client/index.ts';
+
+import type { AdoptedRemovals, Client } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
 import type { Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { isConfirmed } from '../prompt.ts';

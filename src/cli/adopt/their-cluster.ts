@@ -1,17 +1,12 @@
 /** Reads the peers and the pinset of a running ipfs-cluster. A cut-off list is an error. */
 import { getCACertificates } from 'node:tls';
-import { AgentError, errorText } from '../../base/error.ts';
-import { readSecret } from '../../daemons/authorization.ts';
-import { eachAllocation, listPeers } from '../../daemons/cluster/rest.ts';
-import { createDaemonClient } from '../../daemons/daemon-client.ts';
-import {
-  isPart,
-  isSharded,
-  ourCidOf,
-  type TheirPin,
-} from '../../replication/adoption/their-pins.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import type { TheirPeer } from '../../wire/adoption-rows.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import type { TheirPeer } from '#base/wire/replication/adoption-rows.ts';
+import { readSecret } from '#daemons/authorization.ts';
+import { eachAllocation, listPeers } from '#daemons/cluster/rest.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
+import { isPart, isSharded, ourCidOf, type TheirPin } from '#replication/adoption/their-pins.ts';
 import { ExitError } from '../exit-code.ts';
 
 const silentMsMax = 120_000;

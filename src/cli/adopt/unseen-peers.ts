@@ -1,7 +1,8 @@
 /** Finds the peers that hold copies, but did not say which kubo is theirs. */
-import { plural } from '../../base/words.ts';
-import type { Adoption } from '../../client/index.ts';
-import { isSharded } from '../../replication/adoption/their-pins.ts';
+
+import type { Adoption } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
+import { isSharded } from '#replication/adoption/their-pins.ts';
 import { clean, tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';
 import type { TheirCluster } from './their-cluster.ts';

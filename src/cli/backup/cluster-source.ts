@@ -1,7 +1,8 @@
 /** The running cluster as the source of a backup, with a hold that lasts until the run ends. */
-import type { BackupSource } from '../../backup/make-snapshot.ts';
-import { mayPass } from '../../client/failure-rules.ts';
-import { type Client, ClientError } from '../../client/index.ts';
+
+import { mayPass } from '#api/client/failure-rules.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import type { BackupSource } from '#files/backup/make-snapshot.ts';
 import { download } from './file-backup.ts';
 import { withHold } from './hold.ts';
 

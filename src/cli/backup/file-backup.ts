@@ -6,19 +6,19 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { present } from '../../base/assert.ts';
-import { asAgentError } from '../../base/error.ts';
-import { listOf, plural } from '../../base/words.ts';
-import { type Client, ClientError } from '../../client/index.ts';
-import type { Secrets } from '../../operations/recovery/name-keys.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import { present } from '#base/assert.ts';
+import { asAgentError } from '#base/error.ts';
+import { syncPath } from '#base/system/durable-file.ts';
+import { seedInBackup } from '#base/wire/trust/s3-key.ts';
+import { listOf, plural } from '#base/words.ts';
+import type { Secrets } from '#fleet/operations/recovery/name-keys.ts';
 import type {
   BackupInfo,
   ReadBackup,
   Restored,
   RestoreOptions as RestoreRequest,
-} from '../../operations/recovery/restore.ts';
-import { syncPath } from '../../system/durable-file.ts';
-import { seedInBackup } from '../../wire/s3-key.ts';
+} from '#fleet/operations/recovery/restore.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { namesIn } from '../commands/name.ts';
@@ -32,7 +32,7 @@ import { checkRoom } from './file-room.ts';
 import { withHold } from './hold.ts';
 import type { BackupOptions, RestoreOptions } from './options.ts';
 
-const loadRestore = () => import('../../operations/recovery/restore.ts');
+const loadRestore = () => import('#fleet/operations/recovery/restore.ts');
 
 export const namedPinText = (cid: string, name?: string): string =>
   name ? `${cid} (${clean(name)})` : cid;
@@ -192,7 +192,7 @@ export async function download(
   passphrase: Uint8Array | undefined,
 ): Promise<AsyncIterable<Uint8Array>> {
   if (passphrase === undefined) return (await client.getBackup(query)).body;
-  const { withSealedKeys } = await import('../../operations/recovery/name-keys.ts');
+  const { withSealedKeys } = await import('#fleet/operations/recovery/name-keys.ts');
   const secrets = await secretsOf(client);
   const { body } = await client.getBackup(query);
   return secrets.size === 0 ? body : withSealedKeys(body, secrets, passphrase);

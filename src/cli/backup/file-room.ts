@@ -1,8 +1,8 @@
 /** Keeps a backup file with content from filling its disk, which an agent may need for its log. */
 import { statSync } from 'node:fs';
-import { sizeOf } from '../../base/words.ts';
-import type { Client } from '../../client/index.ts';
-import { diskSpaceOf, freeBytesOf, reserveBytesDefault } from '../../system/disk-space.ts';
+import type { Client } from '#api/client/index.ts';
+import { diskSpaceOf, freeBytesOf, reserveBytesDefault } from '#base/system/disk-space.ts';
+import { sizeOf } from '#base/words.ts';
 import { ExitError } from '../exit-code.ts';
 
 /** The free space is read again after so many bytes. */

@@ -1,19 +1,15 @@
 /** What `restore --only` has found in a snapshot, and the ways to send it to the cluster. */
 
 import type { CID } from 'multiformats/cid';
-import type { Snapshot } from '../../backup/snapshots.ts';
-import type { RewrittenBlocks } from '../../backup/stored-dags.ts';
-import type { Client } from '../../client/index.ts';
-import type { BlockLoader } from '../../content/formats/car-file.ts';
-import { cidText } from '../../content/formats/cid-text.ts';
-import { walkKey } from '../../content/formats/dag-walk.ts';
-import {
-  createFolderBlocks,
-  linkedOf,
-  linkTo,
-} from '../../content/formats/tree-edit/folder-blocks.ts';
-import { emptyFolder } from '../../content/formats/tree-edit/folders.ts';
-import { temporaryName } from '../../wire/pin-kind.ts';
+import type { Client } from '#api/client/index.ts';
+import { temporaryName } from '#base/wire/files/pin-kind.ts';
+import type { BlockLoader } from '#content/ipld/car-file.ts';
+import { cidText } from '#content/ipld/cid-text.ts';
+import { walkKey } from '#content/ipld/dag-walk.ts';
+import { createFolderBlocks, linkedOf, linkTo } from '#content/ipld/tree-edit/folder-blocks.ts';
+import { emptyFolder } from '#content/ipld/tree-edit/folders.ts';
+import type { Snapshot } from '#files/backup/snapshots.ts';
+import type { RewrittenBlocks } from '#files/backup/stored-dags.ts';
 import type { Restoring } from './target-contents.ts';
 import { type SendCar, uploadDags } from './upload-dags.ts';
 

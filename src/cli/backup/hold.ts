@@ -1,8 +1,8 @@
 /** Keeps the cluster from deleting the copies that a running backup has yet to read. */
 import { randomBytes } from 'node:crypto';
-import type { Client } from '../../client/index.ts';
-import { createMutex } from '../../system/mutex.ts';
-import { type BackupHold, backupHoldMs } from '../../wire/backup-hold.ts';
+import type { Client } from '#api/client/index.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { type BackupHold, backupHoldMs } from '#base/wire/files/backup-hold.ts';
 
 const renewalsPerHold = 5;
 

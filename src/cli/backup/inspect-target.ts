@@ -1,17 +1,17 @@
 /** `backup ls` and `backup verify` on a target. They need no agent. */
 
-import { readHistory } from '../../backup/history.ts';
-import { bytesOfGeneration, bytesOfGenerations } from '../../backup/layout.ts';
-import { failsRestore } from '../../backup/shortfalls.ts';
-import { isComplete, isFull, liveAmong } from '../../backup/snapshots.ts';
-import { withContents } from '../../backup/stored-dags.ts';
+import { plural, sizeOf } from '#base/words.ts';
+import { readHistory } from '#files/backup/history.ts';
+import { bytesOfGeneration, bytesOfGenerations } from '#files/backup/layout.ts';
+import { failsRestore } from '#files/backup/shortfalls.ts';
+import { isComplete, isFull, liveAmong } from '#files/backup/snapshots.ts';
+import { withContents } from '#files/backup/stored-dags.ts';
 import {
   type CheckedSnapshot,
   reportKnownDamage,
   type TargetReport,
   verifyTarget,
-} from '../../backup/verify-target.ts';
-import { plural, sizeOf } from '../../base/words.ts';
+} from '#files/backup/verify-target.ts';
 import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';

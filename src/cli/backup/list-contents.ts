@@ -1,15 +1,15 @@
 /** `backup ls SNAPSHOT` and `backup ls @NAME/path`. They need no agent, but ask one that runs. */
 
-import { readHistory } from '../../backup/history.ts';
-import { changesOfPath } from '../../backup/path-history.ts';
-import { readList } from '../../backup/snapshot-files.ts';
-import type { ListedName, ListedPin } from '../../backup/snapshots.ts';
-import { type Contents, withContents } from '../../backup/stored-dags.ts';
-import { present } from '../../base/assert.ts';
-import { AgentError } from '../../base/error.ts';
-import { sizeOf } from '../../base/words.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
+import { present } from '#base/assert.ts';
+import { AgentError } from '#base/error.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import { sizeOf } from '#base/words.ts';
+import { nameReferenceOf } from '#content/ipld/name-reference.ts';
+import { readHistory } from '#files/backup/history.ts';
+import { changesOfPath } from '#files/backup/path-history.ts';
+import { readList } from '#files/backup/snapshot-files.ts';
+import type { ListedName, ListedPin } from '#files/backup/snapshots.ts';
+import { type Contents, withContents } from '#files/backup/stored-dags.ts';
 import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { tableOf } from '../table.ts';

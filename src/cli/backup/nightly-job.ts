@@ -4,10 +4,10 @@
  */
 import { chmodSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { errorText } from '../../base/error.ts';
-import { writeDurablySync } from '../../system/durable-file.ts';
-import { expandHome } from '../../system/home.ts';
-import { type RunResult, tryRun } from '../../system/run.ts';
+import { errorText } from '#base/error.ts';
+import { writeDurablySync } from '#base/system/durable-file.ts';
+import { expandHome } from '#base/system/home.ts';
+import { type RunResult, tryRun } from '#base/system/run.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { systemFolders } from '../service-unit.ts';

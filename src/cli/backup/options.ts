@@ -1,5 +1,5 @@
 /** The options of `backup` and `restore`. Each form of these commands takes only some of them. */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import type { ConnectionOptions } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { PassphraseOptions } from '../passphrase.ts';

@@ -1,13 +1,13 @@
 /** `backup prune` shows what it will delete, and asks if that harms a name or a running backup. */
 
-import { readHistory } from '../../backup/history.ts';
-import { bytesOfGeneration, bytesOfGenerations, currentOf } from '../../backup/layout.ts';
-import { filesToDelete, prune } from '../../backup/prune.ts';
-import { type PrunePlan, planPrune } from '../../backup/prune-plan.ts';
-import type { Repository } from '../../backup/repository.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { plural, sizeOf } from '../../base/words.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { plural, sizeOf } from '#base/words.ts';
+import { readHistory } from '#files/backup/history.ts';
+import { bytesOfGeneration, bytesOfGenerations, currentOf } from '#files/backup/layout.ts';
+import { filesToDelete, prune } from '#files/backup/prune.ts';
+import { type PrunePlan, planPrune } from '#files/backup/prune-plan.ts';
+import type { Repository } from '#files/backup/repository.ts';
 import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';

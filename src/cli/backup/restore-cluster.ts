@@ -6,17 +6,17 @@
 
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
-import { faultsOf } from '../../backup/damage.ts';
-import { isLoss } from '../../backup/repository.ts';
-import { excusedAmong, shortfallsOf } from '../../backup/shortfalls.ts';
-import { fetchCatalog, readWholeList } from '../../backup/snapshot-files.ts';
-import { findSecrets } from '../../backup/snapshot-keys.ts';
-import { liveAmong, type Snapshot } from '../../backup/snapshots.ts';
-import { AgentError } from '../../base/error.ts';
-import { plural, sizeOf } from '../../base/words.ts';
-import type { CarInput } from '../../content/formats/car-file.ts';
-import { wantedCid } from '../../content/formats/cid-text.ts';
-import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
+import { AgentError } from '#base/error.ts';
+import { plural, sizeOf } from '#base/words.ts';
+import type { CarInput } from '#content/ipld/car-file.ts';
+import { wantedCid } from '#content/ipld/cid-text.ts';
+import { faultsOf } from '#files/backup/damage.ts';
+import { isLoss } from '#files/backup/repository.ts';
+import { excusedAmong, shortfallsOf } from '#files/backup/shortfalls.ts';
+import { fetchCatalog, readWholeList } from '#files/backup/snapshot-files.ts';
+import { findSecrets } from '#files/backup/snapshot-keys.ts';
+import { liveAmong, type Snapshot } from '#files/backup/snapshots.ts';
+import type { NeededSecret } from '#fleet/operations/recovery/name-keys.ts';
 import type { CommandOutcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';

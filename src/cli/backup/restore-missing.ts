@@ -4,16 +4,16 @@
  * again until none is left.
  */
 
-import { nullIfLost } from '../../backup/repository.ts';
-import { type BrokenPin, excusedAmong, shortfallsOfPins } from '../../backup/shortfalls.ts';
-import { readWholeList } from '../../backup/snapshot-files.ts';
-import { type ListedRoot, type RootSource, rootsOf } from '../../backup/snapshots.ts';
-import { AgentError } from '../../base/error.ts';
-import { plural, sizeOf } from '../../base/words.ts';
-import { type Client, ClientError } from '../../client/index.ts';
-import { parseCid, wantedCid } from '../../content/formats/cid-text.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
-import { giveUpText } from '../../wording/copy-text.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import { giveUpText } from '#base/wording/copy-text.ts';
+import { plural, sizeOf } from '#base/words.ts';
+import { parseCid, wantedCid } from '#content/ipld/cid-text.ts';
+import { nullIfLost } from '#files/backup/repository.ts';
+import { type BrokenPin, excusedAmong, shortfallsOfPins } from '#files/backup/shortfalls.ts';
+import { readWholeList } from '#files/backup/snapshot-files.ts';
+import { type ListedRoot, type RootSource, rootsOf } from '#files/backup/snapshots.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import { namesIn } from '../commands/name.ts';

@@ -3,13 +3,13 @@
  * keeps its settings. A deleted one is made with those that it had, but private.
  */
 
-import { nullIfLost } from '../../backup/repository.ts';
-import { namesOf } from '../../backup/saved-states.ts';
-import { listOfCatalog } from '../../backup/snapshot-files.ts';
-import { findSecrets } from '../../backup/snapshot-keys.ts';
-import type { ListedName, Snapshot } from '../../backup/snapshots.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { ClientError, type Name, type NameWritten } from '../../client/index.ts';
+import { ClientError, type Name, type NameWritten } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { nullIfLost } from '#files/backup/repository.ts';
+import { namesOf } from '#files/backup/saved-states.ts';
+import { listOfCatalog } from '#files/backup/snapshot-files.ts';
+import { findSecrets } from '#files/backup/snapshot-keys.ts';
+import type { ListedName, Snapshot } from '#files/backup/snapshots.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
 import {

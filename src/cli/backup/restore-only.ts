@@ -4,17 +4,17 @@
  * restores the rest and lists them.
  */
 
-import { faultsOf } from '../../backup/damage.ts';
-import { isLoss } from '../../backup/repository.ts';
-import { lookUp, type Restorable, restorable, type State } from '../../backup/restorable.ts';
-import { cidsOfPinName, statesOfCid, statesOfNames } from '../../backup/saved-states.ts';
-import type { Listed, Snapshot } from '../../backup/snapshots.ts';
-import { AgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import type { Client } from '../../client/index.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { cidText } from '../../content/formats/cid-text.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import type { Client } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { plural } from '#base/words.ts';
+import { cidReferenceOf } from '#content/ipld/cid-reference.ts';
+import { cidText } from '#content/ipld/cid-text.ts';
+import { nameReferenceOf } from '#content/ipld/name-reference.ts';
+import { faultsOf } from '#files/backup/damage.ts';
+import { isLoss } from '#files/backup/repository.ts';
+import { lookUp, type Restorable, restorable, type State } from '#files/backup/restorable.ts';
+import { cidsOfPinName, statesOfCid, statesOfNames } from '#files/backup/saved-states.ts';
+import type { Listed, Snapshot } from '#files/backup/snapshots.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';

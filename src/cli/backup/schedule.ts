@@ -5,12 +5,12 @@
 
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Target } from '../../backup/targets/api.ts';
-import { s3Variables } from '../../backup/targets/s3-requests.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import type { Client } from '../../client/index.ts';
-import { runExecutable, tryRun } from '../../system/run.ts';
-import { idInToken } from '../../wire/api-token.ts';
+import type { Client } from '#api/client/index.ts';
+import { runExecutable, tryRun } from '#base/system/run.ts';
+import { systemReason } from '#base/system-reason.ts';
+import { idInToken } from '#base/wire/trust/api-token.ts';
+import type { Target } from '#files/backup/targets/api.ts';
+import { s3Variables } from '#files/backup/targets/s3-requests.ts';
 import { type CommandOutcome, localFolder, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';

@@ -1,7 +1,7 @@
 /** How every command tells what a target lacks: by path, and with the command for the rest. */
 
-import type { Loss } from '../../backup/restorable.ts';
-import type { Cause, Shortfall } from '../../backup/shortfalls.ts';
+import type { Loss } from '#files/backup/restorable.ts';
+import type { Cause, Shortfall } from '#files/backup/shortfalls.ts';
 import { programText, shellArgument } from '../program-name.ts';
 import { clean } from '../table.ts';
 import { namedPinText } from './file-backup.ts';

@@ -1,16 +1,16 @@
 /** Opens a target for a restore, and passes on the damage that a command has found in it. */
 
-import { faultsOf, markFaults, unmarkedFaultsOf } from '../../backup/damage.ts';
-import { type History, readHistory, unreadNewer } from '../../backup/history.ts';
-import { type ClusterView, isBeyond, isDisputed } from '../../backup/lineage.ts';
-import { idOfTarget, type Repository } from '../../backup/repository.ts';
-import { rangeOfAll, rangeOfOne, type SnapshotRange } from '../../backup/saved-states.ts';
-import { isFull, liveAmong } from '../../backup/snapshots.ts';
-import { type Contents, withContents } from '../../backup/stored-dags.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Client, Status } from '../../client/index.ts';
-import { recordedAgentUrl } from '../../node/datadir/agent-url.ts';
-import { conditionTextMax } from '../../wire/monitoring-rows.ts';
+import type { Client, Status } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { conditionTextMax } from '#base/wire/fleet/monitoring-rows.ts';
+import { recordedAgentUrl } from '#cluster/datadir/agent-url.ts';
+import { faultsOf, markFaults, unmarkedFaultsOf } from '#files/backup/damage.ts';
+import { type History, readHistory, unreadNewer } from '#files/backup/history.ts';
+import { type ClusterView, isBeyond, isDisputed } from '#files/backup/lineage.ts';
+import { idOfTarget, type Repository } from '#files/backup/repository.ts';
+import { rangeOfAll, rangeOfOne, type SnapshotRange } from '#files/backup/saved-states.ts';
+import { isFull, liveAmong } from '#files/backup/snapshots.ts';
+import { type Contents, withContents } from '#files/backup/stored-dags.ts';
 import { type CommandOutcome, localFolder, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { firstOf } from '../table.ts';

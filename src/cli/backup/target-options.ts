@@ -1,22 +1,22 @@
 /** What the commands on a target share: its passphrase, and the words for a snapshot. */
 
 import { join } from 'node:path';
+import type { Client } from '#api/client/index.ts';
+import { present } from '#base/assert.ts';
+import { cacheFolder, homeFolder } from '#base/system/home.ts';
+import { idInAccessKey } from '#base/wire/trust/s3-key.ts';
+import { plural } from '#base/words.ts';
+import { isName } from '#content/ipld/name-reference.ts';
+import { pathInside } from '#content/ipld/tar-folder.ts';
 import {
   openRepository,
   type Repository,
   trimPassphraseIfNeeded,
-} from '../../backup/repository.ts';
-import { isComplete, type Manifest, pinsLacking, type Snapshot } from '../../backup/snapshots.ts';
-import type { Target } from '../../backup/targets/api.ts';
-import { openTarget } from '../../backup/targets/open-target.ts';
-import { type Workspace, withWorkspace } from '../../backup/workspace.ts';
-import { present } from '../../base/assert.ts';
-import { plural } from '../../base/words.ts';
-import type { Client } from '../../client/index.ts';
-import { isName } from '../../content/formats/name-reference.ts';
-import { pathInside } from '../../content/formats/tar-folder.ts';
-import { cacheFolder, homeFolder } from '../../system/home.ts';
-import { idInAccessKey } from '../../wire/s3-key.ts';
+} from '#files/backup/repository.ts';
+import { isComplete, type Manifest, pinsLacking, type Snapshot } from '#files/backup/snapshots.ts';
+import type { Target } from '#files/backup/targets/api.ts';
+import { openTarget } from '#files/backup/targets/open-target.ts';
+import { type Workspace, withWorkspace } from '#files/backup/workspace.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf, withSpellings } from '../passphrase.ts';

@@ -5,6 +5,8 @@
 import { hash } from 'node:crypto';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
+import { type Client, ClientError } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
 import {
   idOfTarget,
   isEmptyTarget,
@@ -12,9 +14,7 @@ import {
   openOrInitRepository,
   type Repository,
   reopenRepository,
-} from '../../backup/repository.ts';
-import { AgentError } from '../../base/error.ts';
-import { type Client, ClientError } from '../../client/index.ts';
+} from '#files/backup/repository.ts';
 import type { Io } from '../io.ts';
 import { isConfirmed } from '../prompt.ts';
 import type { BackupOptions } from './options.ts';

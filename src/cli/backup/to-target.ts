@@ -3,16 +3,16 @@
  * for a new generation, a second run begins it, after the night's changes are safe in the old one.
  */
 
-import { readHistory } from '../../backup/history.ts';
-import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
-import { idOfTarget, openRepository, type Repository } from '../../backup/repository.ts';
-import { rangeOfAll } from '../../backup/saved-states.ts';
-import { isDamage, shortfallsOf } from '../../backup/shortfalls.ts';
-import { isComplete } from '../../backup/snapshots.ts';
-import { withContents } from '../../backup/stored-dags.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { plural, sizeOf } from '../../base/words.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { plural, sizeOf } from '#base/words.ts';
+import { readHistory } from '#files/backup/history.ts';
+import { type MadeSnapshot, makeSnapshot } from '#files/backup/make-snapshot.ts';
+import { idOfTarget, openRepository, type Repository } from '#files/backup/repository.ts';
+import { rangeOfAll } from '#files/backup/saved-states.ts';
+import { isDamage, shortfallsOf } from '#files/backup/shortfalls.ts';
+import { isComplete } from '#files/backup/snapshots.ts';
+import { withContents } from '#files/backup/stored-dags.ts';
 import { type CommandOutcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';

@@ -1,11 +1,11 @@
 /** Sends DAGs from a snapshot to the running cluster as one CAR, with a progress bar. */
 
 import type { CID } from 'multiformats/cid';
-import { faultsOf } from '../../backup/damage.ts';
-import type { Contents, RewrittenBlocks } from '../../backup/stored-dags.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Upload } from '../../client/index.ts';
-import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
+import type { Upload } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { type Block, carHeader, sectionHead } from '#content/ipld/car-file.ts';
+import { faultsOf } from '#files/backup/damage.ts';
+import type { Contents, RewrittenBlocks } from '#files/backup/stored-dags.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 import { firstOf } from '../table.ts';

@@ -1,7 +1,8 @@
 /** Gives the client's errors their exit codes, and the advice that names the commands' options. */
-import { AgentError } from '../../base/error.ts';
-import { ClientError, type FailureReason, type Problem } from '../../client/index.ts';
-import { problemKinds } from '../../http/server/problem.ts';
+
+import { ClientError, type FailureReason, type Problem } from '#api/client/index.ts';
+import { problemKinds } from '#api/http/server/problem.ts';
+import { AgentError } from '#base/error.ts';
 import { ExitError, type ExitName } from '../exit-code.ts';
 import { isOwnUrl } from './is-loopback.ts';
 

@@ -3,8 +3,8 @@
  * point a name anywhere.
  */
 
-import { bareHostOf, isLoopback } from '../../system/loopback.ts';
-import { networkInterfaces } from '../../system/network-interfaces.ts';
+import { bareHostOf, isLoopback } from '#base/system/loopback.ts';
+import { networkInterfaces } from '#base/system/network-interfaces.ts';
 
 export function isOwnUrl(url: string, interfaces = networkInterfaces()): boolean {
   const host = bareHostOf(new URL(url));

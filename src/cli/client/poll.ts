@@ -3,7 +3,7 @@
  * a change of leader, are retried until the deadline.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { AgentError, type ErrorCode } from '../../base/error.ts';
+import { AgentError, type ErrorCode } from '#base/error.ts';
 import { ExitError } from '../exit-code.ts';
 import { explainFailure } from './failure.ts';
 

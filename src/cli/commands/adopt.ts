@@ -1,8 +1,8 @@
 /** The `adopt` command, which moves the pins of an ipfs-cluster here. */
 import { type Command, Option } from 'commander';
-import { AgentError } from '../../base/error.ts';
-import { mayPass } from '../../client/failure-rules.ts';
-import { type Client, ClientError } from '../../client/index.ts';
+import { mayPass } from '#api/client/failure-rules.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';

@@ -2,26 +2,26 @@
 
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import type { PortOptions } from '../../agent/api.ts';
-import { gatewayTlsOf } from '../../agent/ports/public-gateway.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { ConfigFile } from '../../daemons/edited-options.ts';
-import { filecoinStopMs } from '../../daemons/timeouts.ts';
-import { loadTls } from '../../node/access/tls-files.ts';
-import { type Config, loadStart } from '../../node/config/config.ts';
-import { writeDaemonsRecord } from '../../node/config/daemons-record.ts';
-import { rememberEngine } from '../../node/config/engine.ts';
-import { rememberFlags } from '../../node/config/remembered-flags.ts';
-import type { AgentStart } from '../../node/config/start.ts';
-import { withRemedy } from '../../node/datadir/remedies.ts';
-import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
-import type { EpochOrder } from '../../operations/recovery/recovery.ts';
-import { trialVariable } from '../../operations/update/state.ts';
-import { tuneHeapsAfterStart } from '../../system/agent-heaps.ts';
-import { threadScript } from '../../system/code-cache.ts';
-import { fileStamp } from '../../system/file-stamp.ts';
-import { startWatchdog } from '../../system/watchdog.ts';
-import { leaveDeletedFolder } from '../../system/working-folder.ts';
+import type { PortOptions } from '#agent/api.ts';
+import { gatewayTlsOf } from '#agent/ports/public-gateway.ts';
+import { asAgentError } from '#base/error.ts';
+import { tuneHeapsAfterStart } from '#base/system/agent-heaps.ts';
+import { threadScript } from '#base/system/code-cache.ts';
+import { fileStamp } from '#base/system/file-stamp.ts';
+import { startWatchdog } from '#base/system/watchdog.ts';
+import { leaveDeletedFolder } from '#base/system/working-folder.ts';
+import { loadTls } from '#cluster/access/tls-files.ts';
+import { type Config, loadStart } from '#cluster/config/config.ts';
+import { writeDaemonsRecord } from '#cluster/config/daemons-record.ts';
+import { rememberEngine } from '#cluster/config/engine.ts';
+import { rememberFlags } from '#cluster/config/remembered-flags.ts';
+import type { AgentStart } from '#cluster/config/start.ts';
+import { withRemedy } from '#cluster/datadir/remedies.ts';
+import type { DiskRecovery } from '#cluster/replica/disk-recovery.ts';
+import type { ConfigFile } from '#daemons/edited-options.ts';
+import { filecoinStopMs } from '#daemons/timeouts.ts';
+import type { EpochOrder } from '#fleet/operations/recovery/recovery.ts';
+import { trialVariable } from '#fleet/operations/update/state.ts';
 import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
@@ -148,7 +148,7 @@ async function beginEpoch(
   words: readonly string[],
   io: Io,
 ): Promise<number> {
-  const { forceNewEpoch } = await import('../../operations/recovery/new-epoch.ts');
+  const { forceNewEpoch } = await import('#fleet/operations/recovery/new-epoch.ts');
   const { epochId: epoch, identity } = order;
   const archive = await forceNewEpoch(data, { epoch, identity, wallMs: Date.now() });
   io.err(`bellwether: epoch ${order.epoch} (${epoch}) begins; the old log is in ${archive}\n`);
@@ -232,7 +232,7 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
   const tls = await loadTls(config.http.tls);
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
-  const { createAgent } = await import('../../agent/agent.ts');
+  const { createAgent } = await import('#agent/agent.ts');
   const check = () => checkTls(startFor(options, io).config);
   const updateHooks = process.execve ? { check, restart: update.restart } : null;
   const ports: PortOptions = {

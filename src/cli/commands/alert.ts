@@ -1,8 +1,8 @@
 /** The `alerts` commands. */
 
 import { Argument, type Command, Option } from 'commander';
-import type { AlertReport, InputOf } from '../../client/index.ts';
-import { ruleNames } from '../../wire/alert-rules.ts';
+import type { AlertReport, InputOf } from '#api/client/index.ts';
+import { ruleNames } from '#base/wire/fleet/alert-rules.ts';
 import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';

@@ -1,13 +1,13 @@
 /** The `api-token` and `audit` commands. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { firstAnswering } from '../../client/connect.ts';
-import { isName } from '../../content/formats/name-reference.ts';
-import type { AuditEntry } from '../../node/access/api.ts';
-import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
-import { idInAccessKey } from '../../wire/s3-key.ts';
-import { changeText, outcomeText } from '../../wording/audit-text.ts';
-import { keyExamples, keyExports } from '../../wording/s3-key-text.ts';
+import { firstAnswering } from '#api/client/connect.ts';
+import { idInToken, type Scope, scopes } from '#base/wire/trust/api-token.ts';
+import { idInAccessKey } from '#base/wire/trust/s3-key.ts';
+import { changeText, outcomeText } from '#base/wording/audit-text.ts';
+import { keyExamples, keyExports } from '#base/wording/s3-key-text.ts';
+import type { AuditEntry } from '#cluster/access/api.ts';
+import { isName } from '#content/ipld/name-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, nodeFlags, parseWholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';

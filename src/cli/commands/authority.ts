@@ -1,7 +1,7 @@
 /** The `authority` commands: list, rotate and retire the CA's keys. */
 
 import type { Command } from 'commander';
-import type { Authorities } from '../../client/index.ts';
+import type { Authorities } from '#api/client/index.ts';
 import type { Act } from '../command.ts';
 import { printing } from '../command.ts';
 import { tableOf } from '../table.ts';

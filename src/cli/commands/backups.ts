@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { present } from '../../base/assert.ts';
+import { present } from '#base/assert.ts';
 import { runBackup } from '../backup/backup-forms.ts';
 import { restore } from '../backup/file-backup.ts';
 import { type BackupOptions, type RestoreOptions, takesOnly } from '../backup/options.ts';

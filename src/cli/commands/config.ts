@@ -5,11 +5,11 @@
 
 import type { Command } from 'commander';
 import { stringify } from 'yaml';
-import { AgentError } from '../../base/error.ts';
-import { didYouMean } from '../../base/suggest.ts';
-import type { Setting } from '../../client/index.ts';
-import { checkConfig } from '../../node/config/config.ts';
-import { masked } from '../../node/config/masked.ts';
+import type { Setting } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { didYouMean } from '#base/suggest.ts';
+import { checkConfig } from '#cluster/config/config.ts';
+import { masked } from '#cluster/config/masked.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndReport, withConnection } from '../connection.ts';
 import type { Io } from '../io.ts';
@@ -112,7 +112,7 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
       await checkTls(checked);
       // Only this command needs the daemons' adapters.
-      const { checkDaemons } = await import('../../daemons/preflight.ts');
+      const { checkDaemons } = await import('#daemons/preflight.ts');
       for (const warning of checkDaemons(checked, io.env)) io.err(`warning: ${clean(warning)}\n`);
       const shown = masked('', checked);
       return { value: { config: shown }, text: stringify(shown), isData: true };

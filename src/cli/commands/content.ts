@@ -6,14 +6,14 @@ import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { plural } from '../../base/words.ts';
-import type { AddedContent, Client, Download } from '../../client/index.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { importProfileDefault } from '../../content/formats/import-profile.ts';
-import { symlinkType } from '../../content/formats/media-type.ts';
-import { versionReferenceOf } from '../../content/formats/name-reference.ts';
-import { symlinkTarget } from '../../content/formats/tar-folder.ts';
-import { unmatchedText } from '../../system/exclude.ts';
+import type { AddedContent, Client, Download } from '#api/client/index.ts';
+import { unmatchedText } from '#base/system/exclude.ts';
+import { plural } from '#base/words.ts';
+import { cidReferenceOf } from '#content/ipld/cid-reference.ts';
+import { importProfileDefault } from '#content/ipld/import-profile.ts';
+import { symlinkType } from '#content/ipld/media-type.ts';
+import { versionReferenceOf } from '#content/ipld/name-reference.ts';
+import { symlinkTarget } from '#content/ipld/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -105,7 +105,7 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
 
 /** Files that each hold whole DAGs of their own get a pin name each. Others are one import. */
 async function addCars(context: Context, files: readonly [string, Tree][]): Promise<void> {
-  const { areSeparate, rootsInHeader } = await import('../../content/formats/car-roots.ts');
+  const { areSeparate, rootsInHeader } = await import('#content/ipld/car-roots.ts');
   const { client, options } = context;
   const paths = files.map(([path]) => path);
   const headers: string[][] = [];

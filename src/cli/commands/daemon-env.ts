@@ -1,10 +1,10 @@
 /** `daemon env`: prints the shell lines with which a managed daemon's own clients reach it. */
 import { readFileSync } from 'node:fs';
-import { systemCode } from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import type { Daemon } from '../../client/index.ts';
-import { socketOf } from '../../daemons/listen-address.ts';
-import { credentialsFileIn } from '../../daemons/private-access.ts';
+import type { Daemon } from '#api/client/index.ts';
+import { systemCode } from '#base/error.ts';
+import { systemReason } from '#base/system-reason.ts';
+import { socketOf } from '#daemons/listen-address.ts';
+import { credentialsFileIn } from '#daemons/private-access.ts';
 import type { Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 

@@ -2,10 +2,10 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import { AgentError, errorText } from '../../base/error.ts';
-import type { Daemon } from '../../client/index.ts';
-import { chainArchives } from '../../wire/chain-archives.ts';
-import { renewalText } from '../../wording/chain-text.ts';
+import type { Daemon } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { chainArchives } from '#base/wire/fleet/chain-archives.ts';
+import { renewalText } from '#base/wording/chain-text.ts';
 import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

@@ -6,19 +6,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import { type Command, Option } from 'commander';
-import { plural } from '../../base/words.ts';
-import type { Daemon, DaemonLogs } from '../../client/index.ts';
-import { waitingOf } from '../../daemons/api.ts';
-import { federationName } from '../../daemons/cluster/federation.ts';
-import {
-  askFleet,
-  type FleetDaemon,
-  notesOf,
-  rowsOf,
-  summaryOf,
-} from '../../status/fleet-daemons.ts';
-import { daemonTypes } from '../../wire/enums.ts';
-import { heightText, renewalText } from '../../wording/chain-text.ts';
+import type { Daemon, DaemonLogs } from '#api/client/index.ts';
+import { daemonTypes } from '#base/wire/enums.ts';
+import { heightText, renewalText } from '#base/wording/chain-text.ts';
 import {
   daemonCauseText,
   daemonHeldText,
@@ -26,7 +16,17 @@ import {
   daemonStateText,
   daemonTitle,
   oldOptionsText,
-} from '../../wording/daemon-text.ts';
+} from '#base/wording/daemon-text.ts';
+import { plural } from '#base/words.ts';
+import { waitingOf } from '#daemons/api.ts';
+import { federationName } from '#daemons/cluster/federation.ts';
+import {
+  askFleet,
+  type FleetDaemon,
+  notesOf,
+  rowsOf,
+  summaryOf,
+} from '#fleet/status/fleet-daemons.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { parseWholeNumber, waitMs } from '../option-values.ts';

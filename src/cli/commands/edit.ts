@@ -2,10 +2,10 @@
 import { basename, posix, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { ClientError, type NameWritten } from '../../client/index.ts';
-import { readNames } from '../../content/formats/entry-path.ts';
-import { nameReferenceOf, versionReferenceOf } from '../../content/formats/name-reference.ts';
-import type { AskedChange as Change } from '../../wire/edit-message.ts';
+import { ClientError, type NameWritten } from '#api/client/index.ts';
+import type { AskedChange as Change } from '#base/wire/files/edit-message.ts';
+import { readNames } from '#content/ipld/entry-path.ts';
+import { nameReferenceOf, versionReferenceOf } from '#content/ipld/name-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import {

@@ -2,10 +2,10 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import { asAgentError, errorText } from '../../base/error.ts';
-import { type AgentEvent, ClientError, type EventPage } from '../../client/index.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
-import { type EventNames, eventText } from '../../wording/event-text.ts';
+import { type AgentEvent, ClientError, type EventPage } from '#api/client/index.ts';
+import { asAgentError, errorText } from '#base/error.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { type EventNames, eventText } from '#base/wording/event-text.ts';
 import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

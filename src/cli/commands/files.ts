@@ -2,14 +2,14 @@
 
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { AgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { type Client, ClientError, type FilePage } from '../../client/index.ts';
+import { type Client, ClientError, type FilePage } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { plural } from '#base/words.ts';
 import {
   asVersionReference,
   isNameReference,
   versionReferenceOf,
-} from '../../content/formats/name-reference.ts';
+} from '#content/ipld/name-reference.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,9 +1,9 @@
 /** The `graph` commands, which query and export the knowledge graph. */
 
 import { type Command, Option } from 'commander';
-import { plural } from '../../base/words.ts';
-import type { GraphEdge, IndexEntry, InputOf } from '../../client/index.ts';
-import { directions } from '../../search/api.ts';
+import type { GraphEdge, IndexEntry, InputOf } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
+import { directions } from '#search/api.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { parseWholeNumber } from '../option-values.ts';

@@ -1,8 +1,8 @@
 /** The `health` command: the health of all members, or the details of one. */
 
 import type { Command } from 'commander';
-import type { Member, MemberDetail, Resources } from '../../client/index.ts';
-import { daemonStateLabel, daemonTitle } from '../../wording/daemon-text.ts';
+import type { Member, MemberDetail, Resources } from '#api/client/index.ts';
+import { daemonStateLabel, daemonTitle } from '#base/wording/daemon-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, filledTables, sizeOf, tableOf } from '../table.ts';

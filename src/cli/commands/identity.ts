@@ -1,11 +1,11 @@
 /** The `token`, `role` and `revoke` commands. They need a running master. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { InputOf, Role } from '../../client/index.ts';
-import { onlyLoopbackText } from '../../node/trust/join-failure.ts';
-import { areAllLoopback } from '../../system/loopback.ts';
-import { decodeJoinToken, tokenPrefix } from '../../wire/join-token.ts';
-import { roles } from '../../wire/member.ts';
+import type { InputOf, Role } from '#api/client/index.ts';
+import { areAllLoopback } from '#base/system/loopback.ts';
+import { roles } from '#base/wire/cluster/member.ts';
+import { decodeJoinToken, tokenPrefix } from '#base/wire/trust/join-token.ts';
+import { onlyLoopbackText } from '#cluster/trust/join-failure.ts';
 import type { Act } from '../command.ts';
 import { durationMs, parseWholeNumber, rankFlags } from '../option-values.ts';
 import { programText } from '../program-name.ts';

@@ -3,11 +3,11 @@
 import { createReadStream } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { AgentError, errorText } from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import { type Client, type IndexEntry, type IndexType, jsonText } from '../../client/index.ts';
-import { vectorIn } from '../../search/plan/vectors.ts';
-import { indexTypes } from '../../wire/fields.ts';
+import { type Client, type IndexEntry, type IndexType, jsonText } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { systemReason } from '#base/system-reason.ts';
+import { indexTypes } from '#base/wire/fields.ts';
+import { vectorIn } from '#search/plan/vectors.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

@@ -9,16 +9,16 @@ import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
-import { AgentError, errorText, systemCode } from '../../base/error.ts';
-import { anyHost } from '../../base/tcp-address.ts';
-import { loadTls } from '../../node/access/tls-files.ts';
-import { type Config, loadConfig, loadStart } from '../../node/config/config.ts';
-import { type DaemonsRecord, writeDaemonsRecord } from '../../node/config/daemons-record.ts';
-import { rememberFlags } from '../../node/config/remembered-flags.ts';
-import { linesToAdd, setupOf } from '../../node/config/setup.ts';
-import { readStored } from '../../system/stored-file.ts';
-import { decodeJoinToken } from '../../wire/join-token.ts';
-import { parseNetworkKey } from '../../wire/network-key.ts';
+import { AgentError, errorText, systemCode } from '#base/error.ts';
+import { readStored } from '#base/system/stored-file.ts';
+import { anyHost } from '#base/tcp-address.ts';
+import { decodeJoinToken } from '#base/wire/trust/join-token.ts';
+import { parseNetworkKey } from '#base/wire/trust/network-key.ts';
+import { loadTls } from '#cluster/access/tls-files.ts';
+import { type Config, loadConfig, loadStart } from '#cluster/config/config.ts';
+import { type DaemonsRecord, writeDaemonsRecord } from '#cluster/config/daemons-record.ts';
+import { rememberFlags } from '#cluster/config/remembered-flags.ts';
+import { linesToAdd, setupOf } from '#cluster/config/setup.ts';
 import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
@@ -59,8 +59,8 @@ async function init(options: FolderOptions, io: Io): Promise<number> {
   };
   const config = loadConfig({ file: null, env: io.env, flags, certified: () => ({}) });
   const { data, nodeId: name, zone, rank, workersMayLead } = config;
-  const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
-  const { bootstrapCluster } = await import('../../node/trust/bootstrap.ts');
+  const { openDataFolder } = await import('#cluster/datadir/data-folder.ts');
+  const { bootstrapCluster } = await import('#cluster/trust/bootstrap.ts');
   const folder = openDataFolder(data);
   try {
     const first = { name, zone, rank, workersMayLead };
@@ -144,7 +144,7 @@ async function startFor(
   agent: AgentOptions,
   io: Io,
 ): Promise<Start> {
-  const { certifiedAs, lastJoinRequest } = await import('../../node/datadir/data-folder.ts');
+  const { certifiedAs, lastJoinRequest } = await import('#cluster/datadir/data-folder.ts');
   const { role, clusterId } = decodeJoinToken(token);
   const { config: file, parentPipe: _, ...flags } = agent;
   const { config, record } = loadStart({
@@ -186,9 +186,9 @@ const otherRankText = (
 
 async function joinBy(token: string, config: Config, json: boolean, io: Io): Promise<string> {
   const { data, nodeId, zone, rank } = config;
-  const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
-  const { joinCluster } = await import('../../node/trust/join-client.ts');
-  const { createSystemClock } = await import('../../system/system-clock.ts');
+  const { openDataFolder } = await import('#cluster/datadir/data-folder.ts');
+  const { joinCluster } = await import('#cluster/trust/join-client.ts');
+  const { createSystemClock } = await import('#base/system/system-clock.ts');
   const made = missingOf(data);
   const folder = openDataFolder(data);
   // Only the key that used a token may present it again.

@@ -8,7 +8,7 @@ export function addMcpCommand(program: Command, act: Act): void {
     .description('serve the Model Context Protocol on standard input and output')
     .action(
       act(async ({ client }) => {
-        const { serveOnStdio } = await import('../../mcp/transports.ts');
+        const { serveOnStdio } = await import('#api/mcp/transports.ts');
         await serveOnStdio(client);
       }),
     );

@@ -1,6 +1,6 @@
 /** The `name history` command: the versions of a name, or of one file or folder in it. */
-import type { NameHistory } from '../../client/index.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import type { NameHistory } from '#api/client/index.ts';
+import { nameReferenceOf } from '#content/ipld/name-reference.ts';
 import type { Context } from '../command.ts';
 import { shellArgument } from '../program-name.ts';
 import { warnIfStale } from '../staleness.ts';

@@ -1,7 +1,7 @@
 /** The `network-key` commands: rotate the private network's key and show each member's progress. */
 
 import type { Command } from 'commander';
-import type { NetworkKeys } from '../../client/index.ts';
+import type { NetworkKeys } from '#api/client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
 import { programText } from '../program-name.ts';

@@ -5,9 +5,7 @@
 
 import { hostname, userInfo } from 'node:os';
 import type { Command } from 'commander';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { firstAnswering } from '../../client/connect.ts';
+import { firstAnswering } from '#api/client/connect.ts';
 import {
   type Candidate,
   type Client,
@@ -15,8 +13,10 @@ import {
   type Drain,
   type Pause,
   type SafeToStop,
-} from '../../client/index.ts';
-import { boundText, soleStateText } from '../../prediction/objections.ts';
+} from '#api/client/index.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { plural } from '#base/words.ts';
+import { boundText, soleStateText } from '#cluster/prediction/objections.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

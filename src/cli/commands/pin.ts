@@ -1,12 +1,12 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
 
 import type { Command } from 'commander';
-import { withoutCode } from '../../base/error.ts';
-import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
-import { networkErrorPrefix, providerIn } from '../../wire/network-status.ts';
-import { unknownCopyText } from '../../wording/copy-text.ts';
+import type { Client, InputOf, Pin, PinWritten } from '#api/client/index.ts';
+import { withoutCode } from '#base/error.ts';
+import { networkErrorPrefix, providerIn } from '#base/wire/replication/network-status.ts';
+import { unknownCopyText } from '#base/wording/copy-text.ts';
+import { cidReferenceOf } from '#content/ipld/cid-reference.ts';
+import { cidOrName, isNameReference } from '#content/ipld/name-reference.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

@@ -1,6 +1,6 @@
 /** The `public` command, and what other commands do and print for `--public`. */
 import type { Command } from 'commander';
-import type { PublicList } from '../../client/index.ts';
+import type { PublicList } from '#api/client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { secretQuery } from '../publish-guard.ts';
 import { warnOfRules } from '../site-options.ts';

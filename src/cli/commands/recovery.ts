@@ -5,9 +5,9 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { errorText } from '../../base/error.ts';
-import { firstAnswering } from '../../client/connect.ts';
-import type { Client, ForcedEpoch, RecoveryPlan } from '../../client/index.ts';
+import { firstAnswering } from '#api/client/connect.ts';
+import type { Client, ForcedEpoch, RecoveryPlan } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
 import type { Run } from '../command.ts';
 import { runAndReport, withAgentClient, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -101,7 +101,7 @@ async function recover(options: Options, io: Io) {
 }
 
 async function rejoin(options: Options) {
-  const { rejoinEpoch } = await import('../../operations/recovery/rejoin.ts');
+  const { rejoinEpoch } = await import('#fleet/operations/recovery/rejoin.ts');
   const done = await rejoinEpoch({
     data: String(options.data),
     epoch: String(options.acceptEpoch),
@@ -116,7 +116,7 @@ async function rejoin(options: Options) {
 async function repairStore(options: Options & PassphraseOptions, io: Io) {
   if (options.force === true && options.asNewNode !== true)
     throw new ExitError('usage', 'repair: --force goes with --as-new-node and does nothing else');
-  const { repair } = await import('../../operations/recovery/repair.ts');
+  const { repair } = await import('#fleet/operations/recovery/repair.ts');
   const how = {
     data: String(options.data),
     from: typeof options.from === 'string' ? options.from : null,

@@ -1,15 +1,15 @@
 /** The `search` command, and the `index` commands about indexing. */
 
 import { type Command, Option } from 'commander';
-import { plural } from '../../base/words.ts';
 import type {
   FileHit,
   FileHits,
   IndexingProblem,
   IndexingReport,
   InputOf,
-} from '../../client/index.ts';
-import { searchModes } from '../../wire/enums.ts';
+} from '#api/client/index.ts';
+import { searchModes } from '#base/wire/enums.ts';
+import { plural } from '#base/words.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

@@ -1,9 +1,9 @@
 /** The `share` commands. */
 import { hash } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseDuration } from '../../base/units.ts';
-import { shareSecondsMax } from '../../publish/shares/rules.ts';
-import { shareIdOf, shareSecret } from '../../wire/share.ts';
+import { parseDuration } from '#base/units.ts';
+import { shareIdOf, shareSecret } from '#base/wire/files/share.ts';
+import { shareSecondsMax } from '#files/publish/shares/rules.ts';
 import type { Act, Context } from '../command.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { secretQuery, withSecretOption } from '../publish-guard.ts';

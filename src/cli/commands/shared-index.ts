@@ -3,18 +3,18 @@
 import { readFileSync } from 'node:fs';
 import { buffer as readBytes } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { AgentError, errorText } from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
 import {
   type FreshIndexEntry,
   type IndexPage,
   type IndexType,
   type InputOf,
   jsonText,
-} from '../../client/index.ts';
-import { expandHome } from '../../system/home.ts';
-import { savedText } from '../../system/saved-text.ts';
-import { indexTypes } from '../../wire/fields.ts';
+} from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { expandHome } from '#base/system/home.ts';
+import { savedText } from '#base/system/saved-text.ts';
+import { systemReason } from '#base/system-reason.ts';
+import { indexTypes } from '#base/wire/fields.ts';
 import { asMissing, type Missing } from '../client/failure.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

@@ -10,7 +10,7 @@ import type { Io } from '../io.ts';
 function scriptNear(file: string): string | null {
   for (let folder = dirname(file), up = 0; up < 4; folder = dirname(folder), up++) {
     const script = join(folder, 'scripts/sim.mjs');
-    if (existsSync(script) && existsSync(join(folder, 'src/sim'))) return script;
+    if (existsSync(script) && existsSync(join(folder, 'test/sim'))) return script;
   }
   return null;
 }

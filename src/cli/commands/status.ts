@@ -1,7 +1,6 @@
 /** The `status`, `members` and `leader` commands. */
 
 import { type Command, Option } from 'commander';
-import { spanOf } from '../../base/words.ts';
 import type {
   Client,
   DepartedMember,
@@ -9,13 +8,14 @@ import type {
   Lock,
   Member,
   Status,
-} from '../../client/index.ts';
-import { shortId } from '../../system/release.ts';
-import { heightText } from '../../wording/chain-text.ts';
-import { obstacleText } from '../../wording/election-text.ts';
-import { alarmLabel, degradedReasonText } from '../../wording/health-text.ts';
-import { spaced } from '../../wording/phrases.ts';
-import { rebalanceText } from '../../wording/rebalance-text.ts';
+} from '#api/client/index.ts';
+import { shortId } from '#base/system/release.ts';
+import { heightText } from '#base/wording/chain-text.ts';
+import { obstacleText } from '#base/wording/election-text.ts';
+import { alarmLabel, degradedReasonText } from '#base/wording/health-text.ts';
+import { spaced } from '#base/wording/phrases.ts';
+import { rebalanceText } from '#base/wording/rebalance-text.ts';
+import { spanOf } from '#base/words.ts';
 import type { Act, Context, ReportError } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { federationLines } from '../federation-text.ts';

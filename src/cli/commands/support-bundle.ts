@@ -7,8 +7,8 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import type { Command } from 'commander';
-import { errorText } from '../../base/error.ts';
-import { writeTar } from '../../content/formats/tar-folder.ts';
+import { errorText } from '#base/error.ts';
+import { writeTar } from '#content/ipld/tar-folder.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 

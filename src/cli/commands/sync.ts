@@ -1,9 +1,9 @@
 /** The `sync` command: makes a folder the next version of a name. */
 
 import type { Command } from 'commander';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
-import { unmatchedText } from '../../system/exclude.ts';
-import { limitYoungGeneration } from '../../system/young-generation.ts';
+import { unmatchedText } from '#base/system/exclude.ts';
+import { limitYoungGeneration } from '#base/system/young-generation.ts';
+import { nameReferenceOf } from '#content/ipld/name-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,11 +1,11 @@
 /** The `top` command: the cluster on one screen. */
 
 import type { Command } from 'commander';
-import { plural } from '../../base/words.ts';
-import type { Status } from '../../client/index.ts';
-import { ruleTitle } from '../../wording/alert-text.ts';
-import { daemonStateLabel, daemonTitle } from '../../wording/daemon-text.ts';
-import { alertText, notableEvents } from '../../wording/event-text.ts';
+import type { Status } from '#api/client/index.ts';
+import { ruleTitle } from '#base/wording/alert-text.ts';
+import { daemonStateLabel, daemonTitle } from '#base/wording/daemon-text.ts';
+import { alertText, notableEvents } from '#base/wording/event-text.ts';
+import { plural } from '#base/words.ts';
 import type { Act, Context } from '../command.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';

@@ -4,9 +4,9 @@ import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { firstAnswering } from '../../client/connect.ts';
-import type { Client } from '../../client/index.ts';
-import { isLoopbackUrl } from '../../system/loopback.ts';
+import { firstAnswering } from '#api/client/connect.ts';
+import type { Client } from '#api/client/index.ts';
+import { isLoopbackUrl } from '#base/system/loopback.ts';
 import type { Act, Context } from '../command.ts';
 
 /** The code is in the fragment, which reaches no proxy's log. */

@@ -1,7 +1,6 @@
 /** The `usage`, `gc`, `pin verify`, `pin retry` and `pin reencode` commands. */
 
 import type { Command } from 'commander';
-import { listOf, plural, spanOf } from '../../base/words.ts';
 import type {
   CollectedGarbage,
   Member,
@@ -9,11 +8,12 @@ import type {
   Status,
   Usage,
   VerifiedCopies,
-} from '../../client/index.ts';
-import { termsOf } from '../../wire/pin-rule.ts';
-import { daemonsText } from '../../wording/daemon-text.ts';
-import { oldVersionsText } from '../../wording/old-versions-text.ts';
-import { rebalanceText } from '../../wording/rebalance-text.ts';
+} from '#api/client/index.ts';
+import { termsOf } from '#base/wire/files/pin-rule.ts';
+import { daemonsText } from '#base/wording/daemon-text.ts';
+import { oldVersionsText } from '#base/wording/old-versions-text.ts';
+import { rebalanceText } from '#base/wording/rebalance-text.ts';
+import { listOf, plural, spanOf } from '#base/words.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';

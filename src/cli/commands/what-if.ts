@@ -1,10 +1,10 @@
 /** The `what-if` command. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseSize } from '../../base/units.ts';
-import { plural } from '../../base/words.ts';
-import type { ArrivalOutcome, InputOf, LossOutcome } from '../../client/index.ts';
-import { daemonTitle } from '../../wording/daemon-text.ts';
+import type { ArrivalOutcome, InputOf, LossOutcome } from '#api/client/index.ts';
+import { parseSize } from '#base/units.ts';
+import { daemonTitle } from '#base/wording/daemon-text.ts';
+import { plural } from '#base/words.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { repeated } from '../option-values.ts';

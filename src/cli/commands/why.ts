@@ -1,8 +1,8 @@
 /** The `why` and `why-not` commands, which explain elections by recounting the stored ballots. */
 
 import type { Command } from 'commander';
-import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
-import { voteRefusalText, whyNotSentence, whyNotText } from '../../wording/election-text.ts';
+import type { Client, ElectionReport, TermReport } from '#api/client/index.ts';
+import { voteRefusalText, whyNotSentence, whyNotText } from '#base/wording/election-text.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { wrapText } from '../terminal.ts';

@@ -1,8 +1,8 @@
 /** The `demo` command. It runs five agents on this machine, until Ctrl-C or through a script. */
 
 import type { Command } from 'commander';
-import { findBinary, shippedFile } from '../../daemons/binaries.ts';
-import { type EngineName, engines } from '../../wire/enums.ts';
+import { type EngineName, engines } from '#base/wire/enums.ts';
+import { findBinary, shippedFile } from '#daemons/binaries.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';

@@ -4,10 +4,10 @@
  * follower's default port. It prints the measurements as one JSON object.
  */
 
-import { plural } from '../../base/words.ts';
-import type { Daemon } from '../../client/index.ts';
-import type { DaemonType } from '../../wire/enums.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
+import type { Daemon } from '#api/client/index.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import { plural } from '#base/words.ts';
 import type { Io } from '../io.ts';
 import { addParts, type DemoPart, demoPartsOf, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';

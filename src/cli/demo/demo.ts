@@ -4,10 +4,10 @@
  */
 
 import { join } from 'node:path';
-import { plural } from '../../base/words.ts';
-import type { Daemon, Pin } from '../../client/index.ts';
-import { findBinary, shippedFile } from '../../daemons/binaries.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
+import type { Daemon, Pin } from '#api/client/index.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import { plural } from '#base/words.ts';
+import { findBinary, shippedFile } from '#daemons/binaries.ts';
 import { signInLink } from '../commands/ui.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';

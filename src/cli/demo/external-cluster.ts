@@ -7,8 +7,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { findBinary } from '../../daemons/binaries.ts';
-import { runExecutable } from '../../system/run.ts';
+import { runExecutable } from '#base/system/run.ts';
+import { findBinary } from '#daemons/binaries.ts';
 import { ExitError } from '../exit-code.ts';
 import { until } from './wait.ts';
 

@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { Client } from '../../client/index.ts';
+import type { Client } from '#api/client/index.ts';
 import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
 import {

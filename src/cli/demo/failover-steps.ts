@@ -5,8 +5,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { plural } from '../../base/words.ts';
-import type { Pin } from '../../client/index.ts';
+import type { Pin } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
 import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { type PinnedPart, waitForPins } from './content.ts';

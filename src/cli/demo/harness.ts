@@ -5,7 +5,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { EngineName } from '../../wire/enums.ts';
+import type { EngineName } from '#base/wire/enums.ts';
 import { passes } from '../client/poll.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';

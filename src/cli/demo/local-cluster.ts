@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { connect } from '../../client/connect.ts';
-import type { Client } from '../../client/index.ts';
-import type { Role } from '../../wire/member.ts';
+import { connect } from '#api/client/connect.ts';
+import type { Client } from '#api/client/index.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
 import { tokenFileName } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 

@@ -1,6 +1,7 @@
 /** The search that the demo shows, asked once the index can answer it. */
-import { plural } from '../../base/words.ts';
-import type { FileHits } from '../../client/index.ts';
+
+import type { FileHits } from '#api/client/index.ts';
+import { plural } from '#base/words.ts';
 import { clean } from '../table.ts';
 import { linesWithin, shortenMiddle, wrapText } from '../terminal.ts';
 import type { DemoPart } from './content.ts';

@@ -1,5 +1,5 @@
 /** Publishes the demo's files as a site. */
-import type { Client } from '../../client/index.ts';
+import type { Client } from '#api/client/index.ts';
 import type { Context } from '../command.ts';
 import type { Io } from '../io.ts';
 import { localTreeOf } from '../local-tree.ts';

@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { AgentError } from '../../base/error.ts';
-import type { Leadership, Pin, Status } from '../../client/index.ts';
+import type { Leadership, Pin, Status } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
 import { ExitError } from '../exit-code.ts';
 import type { LocalCluster, LocalNode } from './local-cluster.ts';
 

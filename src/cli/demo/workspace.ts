@@ -7,12 +7,12 @@ import { existsSync, linkSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { errorText, systemCode } from '../../base/error.ts';
-import { freeBytesOfSync } from '../../system/disk-space.ts';
-import { makeFolder } from '../../system/make-folder.ts';
-import { readProcFile, statFields } from '../../system/process-identity.ts';
-import type { EngineName } from '../../wire/enums.ts';
-import type { Role } from '../../wire/member.ts';
+import { errorText, systemCode } from '#base/error.ts';
+import { freeBytesOfSync } from '#base/system/disk-space.ts';
+import { makeFolder } from '#base/system/make-folder.ts';
+import { readProcFile, statFields } from '#base/system/process-identity.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { EngineName } from '#base/wire/enums.ts';
 import { ExitError } from '../exit-code.ts';
 import { sizeOf } from '../table.ts';
 import type { NodePlan } from './local-cluster.ts';
@@ -182,7 +182,7 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
       });
     }
     // Loaded on demand: commands that only call the HTTP API do not need it.
-    const { bootstrapMembers } = await import('../../node/trust/bootstrap.ts');
+    const { bootstrapMembers } = await import('#cluster/trust/bootstrap.ts');
     const folders = plans.map((plan) => ({
       ...plan,
       mesh: `/ip4/127.0.0.1/tcp/${plan.meshPort}`,

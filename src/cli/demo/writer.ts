@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
-import { AgentError } from '../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { apiPages } from '../client/pages.ts';
 import { ExitError } from '../exit-code.ts';
 import type { LocalNode } from './local-cluster.ts';

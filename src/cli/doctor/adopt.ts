@@ -7,14 +7,14 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { programs } from '../../daemons/binaries.ts';
-import { CauseError } from '../../daemons/cause.ts';
-import { readServiceFile } from '../../daemons/cluster/home.ts';
-import { needsCredentials, readKuboConfig } from '../../daemons/kubo/kubo-config.ts';
-import { networkOf } from '../../daemons/kubo/kubo-network.ts';
-import { firstUrl } from '../../daemons/listen-address.ts';
-import { findProcesses } from '../../daemons/proc.ts';
-import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
+import { programs } from '#daemons/binaries.ts';
+import { CauseError } from '#daemons/cause.ts';
+import { readServiceFile } from '#daemons/cluster/home.ts';
+import { needsCredentials, readKuboConfig } from '#daemons/kubo/kubo-config.ts';
+import { networkOf } from '#daemons/kubo/kubo-network.ts';
+import { firstUrl } from '#daemons/listen-address.ts';
+import { findProcesses } from '#daemons/proc.ts';
 import { engineFor } from './engine-advice.ts';
 
 export interface Install {

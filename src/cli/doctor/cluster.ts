@@ -3,7 +3,6 @@
  * members, missing or slow links, identity clashes and refused connections.
  */
 
-import { asAgentError } from '../../base/error.ts';
 import {
   type Client,
   ClientError,
@@ -11,8 +10,9 @@ import {
   type MemberDetail,
   type Status,
   type Trust,
-} from '../../client/index.ts';
-import { degradedReasonText } from '../../wording/health-text.ts';
+} from '#api/client/index.ts';
+import { asAgentError } from '#base/error.ts';
+import { degradedReasonText } from '#base/wording/health-text.ts';
 import { explainFailure } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 import { fine, problem } from './machine.ts';

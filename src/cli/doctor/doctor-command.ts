@@ -7,9 +7,9 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { listeningPorts } from '../../daemons/port-table.ts';
-import { expandHome, homeFolder } from '../../system/home.ts';
-import { warningTitle } from '../../wording/health-text.ts';
+import { expandHome, homeFolder } from '#base/system/home.ts';
+import { warningTitle } from '#base/wording/health-text.ts';
+import { listeningPorts } from '#daemons/port-table.ts';
 import type { Act } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';

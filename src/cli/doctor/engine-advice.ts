@@ -1,6 +1,6 @@
 /** Proposes the storage engine that fits the daemons which this machine already has. */
 
-import type { DaemonType, EngineName } from '../../wire/enums.ts';
+import type { DaemonType, EngineName } from '#base/wire/enums.ts';
 import type { Finding } from './machine.ts';
 import { fine } from './machine.ts';
 

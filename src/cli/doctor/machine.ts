@@ -4,21 +4,21 @@
  */
 
 import { basename } from 'node:path';
-import { asAgentError, errorText } from '../../base/error.ts';
-import type { Daemon } from '../../client/index.ts';
+import type { Daemon } from '#api/client/index.ts';
+import { asAgentError, errorText } from '#base/error.ts';
+import { diskSpaceOf, fileSystemTypeOf } from '#base/system/disk-space.ts';
+import { interfacesFault, netlinkRemedy } from '#base/system/network-interfaces.ts';
+import { runExecutable } from '#base/system/run.ts';
+import { type DaemonType, daemonTypes } from '#base/wire/enums.ts';
 import {
   filecoinAdvice,
   findBinary,
   installAdvice,
   programs,
   shippedFile,
-} from '../../daemons/binaries.ts';
-import { ownerOf, type Protocol } from '../../daemons/proc.ts';
-import { isLaunchedByAgent } from '../../daemons/process.ts';
-import { diskSpaceOf, fileSystemTypeOf } from '../../system/disk-space.ts';
-import { interfacesFault, netlinkRemedy } from '../../system/network-interfaces.ts';
-import { runExecutable } from '../../system/run.ts';
-import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
+} from '#daemons/binaries.ts';
+import { ownerOf, type Protocol } from '#daemons/proc.ts';
+import { isLaunchedByAgent } from '#daemons/process.ts';
 import type { Io } from '../io.ts';
 import { lostPrograms } from './services.ts';
 

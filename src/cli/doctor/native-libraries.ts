@@ -16,7 +16,7 @@ const fetchRemedy =
 
 /** `data` is the agent's data folder. Nothing is fetched. */
 export async function checkNativeLibraries(data: string): Promise<Finding[]> {
-  const native = await import('../../search/native/load.ts');
+  const native = await import('#search/native/load.ts');
   const libraries: readonly Library[] = [
     {
       name: 'onnxruntime',

@@ -1,6 +1,7 @@
 /** Judges the round trips between voters by their timing, and advises `wan` where they need it. */
-import type { Ms } from '../../base/brand.ts';
-import type { MemberDetail } from '../../client/index.ts';
+
+import type { MemberDetail } from '#api/client/index.ts';
+import type { Ms } from '#base/brand.ts';
 import { type Finding, fine, problem } from './machine.ts';
 
 /** A lease must outlast a few lost packets. `lan` thus suits 50 ms, and `wan` 150 ms. */

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { homeFolder } from '../../system/home.ts';
+import { homeFolder } from '#base/system/home.ts';
 import type { Io } from '../io.ts';
 
 const backupScript = 'bellwether-nightly-backup.sh';

@@ -8,9 +8,9 @@ import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
 import { json } from 'node:stream/consumers';
 import { z } from 'zod';
-import { AgentError, type ErrorCode, errorText } from '../../base/error.ts';
-import { proxyEnvFor } from '../../system/http-client.ts';
-import { checked } from '../../wire/decode-checked.ts';
+import { AgentError, type ErrorCode, errorText } from '#base/error.ts';
+import { proxyEnvFor } from '#base/system/http-client.ts';
+import { checked } from '#base/wire/encoding/decode-checked.ts';
 import type { Io } from '../io.ts';
 
 const podAccountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';

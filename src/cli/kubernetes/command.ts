@@ -2,8 +2,8 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { SafeToStop } from '../../client/index.ts';
-import { loadConfig } from '../../node/config/config.ts';
+import type { SafeToStop } from '#api/client/index.ts';
+import { loadConfig } from '#cluster/config/config.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndExit, withConnection } from '../connection.ts';

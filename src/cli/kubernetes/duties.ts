@@ -3,15 +3,15 @@
  * masters admit new pods. A failure is reported and retried, and never stops the agent.
  */
 
-import type { Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { Agent } from '../../http/agent.ts';
-import type { Config } from '../../node/config/config.ts';
-import { createFailureLog } from '../../node/telemetry/failure-log.ts';
-import { pause } from '../../system/deadline.ts';
-import { createMutex } from '../../system/mutex.ts';
-import { createSystemClock } from '../../system/system-clock.ts';
-import type { Role } from '../../wire/member.ts';
+import type { Agent } from '#api/http/agent.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { Config } from '#cluster/config/config.ts';
+import { createFailureLog } from '#cluster/telemetry/failure-log.ts';
 import type { Io } from '../io.ts';
 import { type ApiServer, createApiServer, ownPod } from './api-server.ts';
 import { publishLeader } from './leader-endpoint.ts';

@@ -4,7 +4,7 @@
  */
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
-import { asAgentError } from '../../base/error.ts';
+import { asAgentError } from '#base/error.ts';
 import type { ApiServer, Pod } from './api-server.ts';
 
 const name = 'bellwether-leader';

@@ -5,8 +5,8 @@
  *   read only the Secret of its own role.
  */
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
-import { type Role, roles } from '../../wire/member.ts';
+import { AgentError } from '#base/error.ts';
+import { type Role, roles } from '#base/wire/cluster/member.ts';
 import type { ApiServer } from './api-server.ts';
 
 export const recordName = 'bellwether-cluster';

@@ -5,12 +5,12 @@
  */
 import { chmod } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import type { Config } from '../../node/config/config.ts';
-import { type DataFolder, mayBegin, openDataFolder } from '../../node/datadir/data-folder.ts';
-import { bootstrapCluster } from '../../node/trust/bootstrap.ts';
-import { joinCluster } from '../../node/trust/join-client.ts';
-import { createSystemClock } from '../../system/system-clock.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { Config } from '#cluster/config/config.ts';
+import { type DataFolder, mayBegin, openDataFolder } from '#cluster/datadir/data-folder.ts';
+import { bootstrapCluster } from '#cluster/trust/bootstrap.ts';
+import { joinCluster } from '#cluster/trust/join-client.ts';
 import type { Io } from '../io.ts';
 import type { ApiServer, Pod } from './api-server.ts';
 import { listPods, readEntry, readRecord, recordCluster, writeJoinEntry } from './objects.ts';

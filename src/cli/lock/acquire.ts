@@ -1,10 +1,10 @@
 /** Waits for a lock, and with `--leader` for the lead first. */
 import { randomUUID } from 'node:crypto';
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { type Client, ClientError } from '../../client/index.ts';
-import { timetableOf } from '../../locks/rules/timetable.ts';
-import { pause } from '../../system/deadline.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { timetableOf } from '#fleet/locks/rules/timetable.ts';
 import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,7 +1,7 @@
 /** The `lock` command, which runs a job on one machine at a time. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { Ms } from '../../base/brand.ts';
-import { readProcFile } from '../../system/process-identity.ts';
+import type { Ms } from '#base/brand.ts';
+import { readProcFile } from '#base/system/process-identity.ts';
 import {
   lockHoldMsMax,
   lockNamePattern,
@@ -9,7 +9,7 @@ import {
   lockTtlMsMax,
   lockTtlMsMin,
   takesLockName,
-} from '../../wire/lock.ts';
+} from '#base/wire/fleet/lock.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';

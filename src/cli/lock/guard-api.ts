@@ -1,6 +1,6 @@
 /** What the command `lock` and its guard process tell each other. */
-import type { Ms } from '../../base/brand.ts';
-import type { Timetable } from '../../locks/rules/timetable.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Timetable } from '#fleet/locks/rules/timetable.ts';
 import type { Instant } from './instant.ts';
 
 /** Both look at their deadlines this often. One long timer would sleep through a suspend. */

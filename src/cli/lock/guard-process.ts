@@ -7,9 +7,9 @@ import { type SpawnSyncReturns, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import type { Ms } from '../../base/brand.ts';
-import { systemCode } from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
+import type { Ms } from '#base/brand.ts';
+import { systemCode } from '#base/error.ts';
+import { systemReason } from '#base/system-reason.ts';
 import { awake, deadlinePollMs, type GuardOrder, type GuardReport } from './guard-api.ts';
 import { type Instant, msSince } from './instant.ts';
 import {

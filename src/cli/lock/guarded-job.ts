@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Ms } from '../../base/brand.ts';
-import { workerFile } from '../../base/worker-file.ts';
+import type { Ms } from '#base/brand.ts';
+import { workerFile } from '#base/worker-file.ts';
 import { awake, deadlinePollMs, type GuardOrder, type GuardReport } from './guard-api.ts';
 import { type Instant, msSince } from './instant.ts';
 import { type JobScope, leftAfter, namesOf, notifyJob, signalJob } from './job-processes.ts';

@@ -1,10 +1,10 @@
 /** Runs a job under a granted lock: renews the lock, passes signals on, and releases it. */
 import { randomBytes } from 'node:crypto';
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { type Client, ClientError } from '../../client/index.ts';
-import { renewalPauseMs, timetableOf } from '../../locks/rules/timetable.ts';
-import { pause } from '../../system/deadline.ts';
+import { type Client, ClientError } from '#api/client/index.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { renewalPauseMs, timetableOf } from '#fleet/locks/rules/timetable.ts';
 import { explainFailure } from '../client/failure.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';

@@ -1,7 +1,7 @@
 /** Instants that all processes of a machine share, on clocks that run through a suspend. */
 import { uptime } from 'node:os';
-import type { Ms } from '../../base/brand.ts';
-import { machineMonoMs } from '../../system/system-clock.ts';
+import type { Ms } from '#base/brand.ts';
+import { machineMonoMs } from '#base/system/system-clock.ts';
 
 export interface Instant {
   readonly monoMs: Ms;

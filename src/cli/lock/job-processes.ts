@@ -4,8 +4,8 @@
  * because `timeout`, `setsid` and shells with job control leave it.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
-import { systemCode } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { systemCode } from '#base/error.ts';
 import { type ListedProcess, processTable } from './process-table.ts';
 
 /** A list misses a process that forks and exits meanwhile, so two lists must agree. */

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename } from 'node:path';
-import { readProcFile, statFields } from '../../system/process-identity.ts';
+import { readProcFile, statFields } from '#base/system/process-identity.ts';
 
 export interface ListedProcess {
   readonly pid: number;

@@ -1,8 +1,8 @@
 /** Gives a lock back after its job. If that fails, the lock runs out, and its hold is kept too. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client } from '#api/client/index.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
 import { explainFailure } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Io } from '../io.ts';

@@ -4,12 +4,12 @@
  * its files, so the root block of each is asked for.
  */
 
-import { errorText } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { type Client, ClientError, type FilePage, type NameHistory } from '../../client/index.ts';
-import type { BlockLoader } from '../../content/formats/car-file.ts';
-import { cidText, parseCid } from '../../content/formats/cid-text.ts';
-import { type MendedDag, mendedDagOf } from '../../content/formats/malformed/mended-dag.ts';
+import { type Client, ClientError, type FilePage, type NameHistory } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { plural } from '#base/words.ts';
+import type { BlockLoader } from '#content/ipld/car-file.ts';
+import { cidText, parseCid } from '#content/ipld/cid-text.ts';
+import { type MendedDag, mendedDagOf } from '#content/ipld/malformed/mended-dag.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Finding } from '../doctor/machine.ts';

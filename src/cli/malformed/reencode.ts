@@ -3,15 +3,15 @@
  * with the malformed one, which stays. Every step can be repeated after an interruption.
  */
 
-import { errorText } from '../../base/error.ts';
-import type { Client, NameHistory, Pin } from '../../client/index.ts';
-import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
-import { cidText } from '../../content/formats/cid-text.ts';
-import type { MendedDag } from '../../content/formats/malformed/mended-dag.ts';
-import { carType } from '../../content/formats/media-type.ts';
-import { cidOrName } from '../../content/formats/name-reference.ts';
-import { keepMax } from '../../names/rules.ts';
-import { indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import type { Client, NameHistory, Pin } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { indexingKinds, prefixOf } from '#base/wire/reserved-keys.ts';
+import { carHeader, sectionHead } from '#content/ipld/car-file.ts';
+import { cidText } from '#content/ipld/cid-text.ts';
+import type { MendedDag } from '#content/ipld/malformed/mended-dag.ts';
+import { carType } from '#content/ipld/media-type.ts';
+import { cidOrName } from '#content/ipld/name-reference.ts';
+import { keepMax } from '#files/names/rules.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';

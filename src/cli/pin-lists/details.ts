@@ -1,5 +1,5 @@
 /** The name and the labels of a listed pin. What does not fit is left out, and costs no pin. */
-import { pinLimits } from '../../wire/pin-fields.ts';
+import { pinLimits } from '#base/wire/files/pin-fields.ts';
 
 export interface Details {
   readonly name?: string | undefined;

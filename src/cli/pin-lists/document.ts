@@ -1,6 +1,6 @@
 /** Reads the pins of a JSON document of any size, or of several that follow each other. */
 import { JSONParser, type ParsedElementInfo } from '@streamparser/json';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import { isObject } from './details.ts';
 import { hasCidField, type Item, itemOf, readPinValue } from './entry.ts';
 import { pageNotes } from './pages.ts';

@@ -5,15 +5,15 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
-import { firstIssues } from '../../base/first-issues.ts';
-import type { Pin } from '../../client/index.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { versionReferenceOf } from '../../content/formats/name-reference.ts';
-import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
-import { briefly } from '../../wire/decode-checked.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
-import { ruleSchema } from '../../wire/pin-rule.ts';
+import type { Pin } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { firstIssues } from '#base/first-issues.ts';
+import { briefly } from '#base/wire/encoding/decode-checked.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import { ruleSchema } from '#base/wire/files/pin-rule.ts';
+import { cidReferenceOf } from '#content/ipld/cid-reference.ts';
+import { versionReferenceOf } from '#content/ipld/name-reference.ts';
+import { isAgentsPin } from '#daemons/kubo/agent-pins.ts';
 import { type Details, detailsOf, flattenedAdvice, isFlattened, isObject } from './details.ts';
 
 /** Without `leftOut`, an item of `POST /v1/pins/batch`. An existing pin keeps its other fields. */

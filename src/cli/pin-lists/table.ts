@@ -3,8 +3,8 @@
 import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
-import { AgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
+import { AgentError } from '#base/error.ts';
+import { plural } from '#base/words.ts';
 import { type Item, itemOf, type PinLine, readPinValue } from './entry.ts';
 
 const delimiters = [',', ';', '\t', '|'];

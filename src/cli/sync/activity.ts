@@ -1,5 +1,5 @@
 /** Tells from a series of listings whether a folder is at rest, and which files never are. */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import type { TreeItem } from '../local-tree.ts';
 import { stampOf } from './file-table.ts';
 

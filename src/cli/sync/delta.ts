@@ -3,20 +3,20 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import type { CID } from 'multiformats/cid';
-import type { Client } from '../../client/index.ts';
-import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
-import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
-import { linksOf } from '../../content/formats/dag.ts';
+import type { Client } from '#api/client/index.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { carHeader, sectionHead } from '#content/ipld/car-file.ts';
+import { inlineBytes, parseCid } from '#content/ipld/cid-text.ts';
+import { linksOf } from '#content/ipld/dag.ts';
 import {
   cidOfWalkKey,
   createDagWalk,
   keyOfLink,
   type WalkKey,
   walkKey,
-} from '../../content/formats/dag-walk.ts';
-import type { PutBlock } from '../../content/formats/file-nodes.ts';
-import { type Difference, differences } from '../../content/formats/tree-diff.ts';
-import { createMutex } from '../../system/mutex.ts';
+} from '#content/ipld/dag-walk.ts';
+import type { PutBlock } from '#content/ipld/file-nodes.ts';
+import { type Difference, differences } from '#content/ipld/tree-diff.ts';
 import { changed } from '../stable-file.ts';
 import { filesAtOnce, type LocalDag, readBlocks } from './local-dag.ts';
 

@@ -1,5 +1,5 @@
 /** Stops a sync before it discards what was edited in the name itself. */
-import { ClientError, type Name } from '../../client/index.ts';
+import { ClientError, type Name } from '#api/client/index.ts';
 import type { Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { isConfirmed } from '../prompt.ts';

@@ -8,8 +8,8 @@ import { mkdir, readFile, realpath, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { decode as decodeCbor, encode } from 'cborg';
-import type { WalkKey } from '../../content/formats/dag-walk.ts';
-import { cacheFolder, homeFolder } from '../../system/home.ts';
+import { cacheFolder, homeFolder } from '#base/system/home.ts';
+import type { WalkKey } from '#content/ipld/dag-walk.ts';
 import type { Io } from '../io.ts';
 import { type FileTable, fileTableOf, type HashedNode } from './file-table.ts';
 

@@ -2,8 +2,8 @@
  * Tells whether a listed file is one that was hashed before. The hashes are rows of a fixed size,
  * because parsing an object for each file would take longer than listing the folder.
  */
-import { assert } from '../../base/assert.ts';
-import type { WalkKey } from '../../content/formats/dag-walk.ts';
+import { assert } from '#base/assert.ts';
+import type { WalkKey } from '#content/ipld/dag-walk.ts';
 import type { TreeItem } from '../local-tree.ts';
 
 /** File times advance in ticks of up to 2 s, and a second write in one tick may not change them. */

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, posix, relative, resolve } from 'node:path';
-import { type RunResult, tryRun } from '../../system/run.ts';
+import { type RunResult, tryRun } from '#base/system/run.ts';
 import { ExitError } from '../exit-code.ts';
 
 const listing = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];

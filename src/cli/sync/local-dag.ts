@@ -5,17 +5,13 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
-import { present } from '../../base/assert.ts';
-import { type Attributes, attributesOfStats } from '../../content/formats/attributes.ts';
-import { cidOfWalkKey, type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
-import { type PutBlock, storeSymlink } from '../../content/formats/file-nodes.ts';
-import { shapeOf } from '../../content/formats/import-profile.ts';
-import {
-  importFileNode,
-  importFolderNode,
-  type TreeNode,
-} from '../../content/formats/unixfs-import.ts';
-import { watchHead } from '../../publish/secrets.ts';
+import { present } from '#base/assert.ts';
+import { type Attributes, attributesOfStats } from '#content/ipld/attributes.ts';
+import { cidOfWalkKey, type WalkKey, walkKey } from '#content/ipld/dag-walk.ts';
+import { type PutBlock, storeSymlink } from '#content/ipld/file-nodes.ts';
+import { shapeOf } from '#content/ipld/import-profile.ts';
+import { importFileNode, importFolderNode, type TreeNode } from '#content/ipld/unixfs-import.ts';
+import { watchHead } from '#files/publish/secrets.ts';
 import type { Tree, TreeItem } from '../local-tree.ts';
 import { openStable } from '../stable-file.ts';
 import type { BuiltFolder, FileCache } from './file-cache.ts';

@@ -2,12 +2,12 @@
 import { posix } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../../base/error.ts';
-import { ClientError, type ContentListing } from '../../client/index.ts';
-import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
-import { walkKey } from '../../content/formats/dag-walk.ts';
-import { childrenOf, sourceOf } from '../../content/formats/folder-entries.ts';
-import { loadEntry, resolvePath } from '../../content/formats/resolve-path.ts';
+import { ClientError, type ContentListing } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { inlineBytes, parseCid } from '#content/ipld/cid-text.ts';
+import { walkKey } from '#content/ipld/dag-walk.ts';
+import { childrenOf, sourceOf } from '#content/ipld/folder-entries.ts';
+import { loadEntry, resolvePath } from '#content/ipld/resolve-path.ts';
 import type { Context } from '../command.ts';
 import { currentOf } from '../commands/name.ts';
 import { contentAt } from '../pin-name.ts';

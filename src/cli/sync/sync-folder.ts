@@ -1,7 +1,8 @@
 /** A sync hashes a listed folder, sends what the name's version lacks, and moves the name. */
-import { AgentError, errorText } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { ClientError, type Name, type NameWritten } from '../../client/index.ts';
+
+import { ClientError, type Name, type NameWritten } from '#api/client/index.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { plural } from '#base/words.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Context } from '../command.ts';
 import { currentOf, movedText } from '../commands/name.ts';

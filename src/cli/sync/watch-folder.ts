@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { exitCodes } from '../exit-code.ts';
 import { createActivity, type Rest } from './activity.ts';
 import { stampOf } from './file-table.ts';

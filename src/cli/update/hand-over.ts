@@ -1,7 +1,8 @@
 /** Chooses what a start runs in a data folder that has had updates. */
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
+import { ownProgram, ownRelease, updateFolder, updateStateFile } from '#base/system/release.ts';
 import {
   type Attempt,
   isRunning,
@@ -9,8 +10,7 @@ import {
   readState,
   trialVariable,
   type UpdateState,
-} from '../../operations/update/state.ts';
-import { ownProgram, ownRelease, updateFolder, updateStateFile } from '../../system/release.ts';
+} from '#fleet/operations/update/state.ts';
 import { exitCodes } from '../exit-code.ts';
 import { processIo } from '../io.ts';
 import { become, releaseProgram } from './program.ts';

@@ -6,14 +6,14 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { expandHome } from '../../system/home.ts';
-import { updateStateFile } from '../../system/release.ts';
+import { expandHome } from '#base/system/home.ts';
+import { updateStateFile } from '#base/system/release.ts';
 import type { Io } from '../io.ts';
 
 async function dataInFile(file: string): Promise<unknown> {
   const [{ parseConfigYaml }, { savedText }] = await Promise.all([
-    import('../../node/config/yaml.ts'),
-    import('../../system/saved-text.ts'),
+    import('#cluster/config/yaml.ts'),
+    import('#base/system/saved-text.ts'),
   ]);
   const bytes = readFileSync(file);
   const { value } = parseConfigYaml(savedText(bytes) ?? bytes.toString('utf8'));

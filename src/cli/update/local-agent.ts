@@ -1,10 +1,10 @@
 /** The calls that an update makes to the agent of its data folder. */
 
-import { errorText } from '../../base/error.ts';
-import type { Client } from '../../client/index.ts';
-import type { Reason } from '../../operations/api.ts';
-import type { UpdateRequest, UpdateStatus } from '../../operations/update/api.ts';
-import { within } from '../../system/deadline.ts';
+import type { Client } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
+import type { Reason } from '#fleet/operations/api.ts';
+import type { UpdateRequest, UpdateStatus } from '#fleet/operations/update/api.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { withAgentClient } from '../connection.ts';
 import { processIo } from '../io.ts';

@@ -1,7 +1,7 @@
 /** Finds the programs of a data folder, and replaces this process with one of them. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ownProgram, releaseEntry, releaseNode, releasesFolder } from '../../system/release.ts';
+import { ownProgram, releaseEntry, releaseNode, releasesFolder } from '#base/system/release.ts';
 
 /** A Node binary and the file that it runs. */
 export type Program = readonly [node: string, entry: string];

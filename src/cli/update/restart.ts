@@ -1,16 +1,16 @@
 /** Asks the agent to restart into a staged release, and waits for the outcome. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import type { Reason } from '../../operations/api.ts';
-import type { UpdateRequest } from '../../operations/update/api.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { stopTurnMsMax } from '#base/wire/fleet/operation-command.ts';
+import type { Reason } from '#fleet/operations/api.ts';
+import type { UpdateRequest } from '#fleet/operations/update/api.ts';
 import {
   isRunning,
   readState,
   type Staged,
   type UpdateOutcome,
-} from '../../operations/update/state.ts';
-import { stopTurnMsMax } from '../../wire/operation-command.ts';
+} from '#fleet/operations/update/state.ts';
 import { passes } from '../client/poll.ts';
 import { ExitError, type ExitName } from '../exit-code.ts';
 import { beginUpdate } from './local-agent.ts';

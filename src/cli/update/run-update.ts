@@ -2,21 +2,21 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorText } from '../../base/error.ts';
-import { hideUrlSecrets } from '../../base/secrets.ts';
-import { isOlder } from '../../base/version-order.ts';
-import { ClientError } from '../../client/index.ts';
-import type { UpdateConfig } from '../../node/config/update-schema.ts';
-import { takeLock } from '../../node/datadir/data-folder.ts';
-import type { UpdateStatus } from '../../operations/update/api.ts';
+import { ClientError } from '#api/client/index.ts';
+import { errorText } from '#base/error.ts';
+import { hideUrlSecrets } from '#base/secrets.ts';
+import { shortId, updateFolder } from '#base/system/release.ts';
+import { isOlder } from '#base/version-order.ts';
+import type { UpdateConfig } from '#cluster/config/update-schema.ts';
+import { takeLock } from '#cluster/datadir/data-folder.ts';
+import type { UpdateStatus } from '#fleet/operations/update/api.ts';
 import {
   type Release,
   readState,
   releaseText,
   updateDetailCharactersMax,
   writeStaged,
-} from '../../operations/update/state.ts';
-import { shortId, updateFolder } from '../../system/release.ts';
+} from '#fleet/operations/update/state.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';

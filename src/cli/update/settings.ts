@@ -5,11 +5,11 @@
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { loadUpdateConfig } from '../../node/config/config.ts';
-import type { UpdateConfig } from '../../node/config/update-schema.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { updateFolder } from '../../system/release.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { updateFolder } from '#base/system/release.ts';
+import { readStoredJson } from '#base/system/stored-file.ts';
+import { loadUpdateConfig } from '#cluster/config/config.ts';
+import type { UpdateConfig } from '#cluster/config/update-schema.ts';
 import type { Io } from '../io.ts';
 
 const originSchema = z.object({

@@ -5,11 +5,11 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { errorText } from '../../base/error.ts';
-import type { UpdateSource } from '../../node/config/update-schema.ts';
-import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
-import { createHttpClient, type HttpClient } from '../../system/http-client.ts';
-import { releaseIdPattern } from '../../system/release.ts';
+import { errorText } from '#base/error.ts';
+import { createHttpClient, type HttpClient } from '#base/system/http-client.ts';
+import { releaseIdPattern } from '#base/system/release.ts';
+import type { UpdateSource } from '#cluster/config/update-schema.ts';
+import { createBudget, gibibyte, needRoom } from '#fleet/operations/update/disk-budget.ts';
 import { git, npm } from './tools.ts';
 
 const askMsMax = 60_000;

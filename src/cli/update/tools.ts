@@ -1,7 +1,7 @@
 /** Runs git and npm for an update: without a shell, without questions, and with a time limit. */
 import { delimiter, dirname, join } from 'node:path';
-import type { Ms } from '../../base/brand.ts';
-import { type RunOptions, tryRun } from '../../system/run.ts';
+import type { Ms } from '#base/brand.ts';
+import { type RunOptions, tryRun } from '#base/system/run.ts';
 
 const buildMsMax: Ms = 30 * 60_000;
 

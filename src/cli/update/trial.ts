@@ -6,9 +6,10 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
-import { errorText } from '../../base/error.ts';
-import { filecoinStopMs } from '../../daemons/timeouts.ts';
-import { isFull } from '../../operations/update/disk-budget.ts';
+import { errorText } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { filecoinStopMs } from '#daemons/timeouts.ts';
+import { isFull } from '#fleet/operations/update/disk-budget.ts';
 import {
   type Attempt,
   processMarkOf,
@@ -17,8 +18,7 @@ import {
   type UpdateState,
   updateDetailCharactersMax,
   writeState,
-} from '../../operations/update/state.ts';
-import { pause } from '../../system/deadline.ts';
+} from '#fleet/operations/update/state.ts';
 import { watchForEnd } from '../commands/agent.ts';
 import { exitCodes } from '../exit-code.ts';
 import { processIo } from '../io.ts';

@@ -15,8 +15,8 @@ import {
 import { ipnsValidator } from 'ipns/validator';
 import { base36 } from 'multiformats/bases/base36';
 import { CID } from 'multiformats/cid';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
 
 export interface NameKey {
   /** `k51…` */

@@ -12,12 +12,12 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
-import { present } from '../../base/assert.ts';
-import { AgentError } from '../../base/error.ts';
+import { present } from '#base/assert.ts';
+import { AgentError } from '#base/error.ts';
 import type { ScrubPass } from '../api.ts';
-import type { BlockKey } from '../formats/cid-text.ts';
-import type { DagLink } from '../formats/dag-walk.ts';
-import { createPace } from '../formats/pace.ts';
+import type { BlockKey } from '../ipld/cid-text.ts';
+import type { DagLink } from '../ipld/dag-walk.ts';
+import { createPace } from '../ipld/pace.ts';
 import type { ContentDb } from './content-db.ts';
 import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
 import { createSpanFinder, cutIntoSpans, spannedMin } from './link-spans.ts';

@@ -10,7 +10,7 @@
  * unfinished pin.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { rawCode, wantedCid } from '../formats/cid-text.ts';
+import { rawCode, wantedCid } from '../ipld/cid-text.ts';
 import { isLinked } from './content-schema.ts';
 import {
   doubtedStamp,

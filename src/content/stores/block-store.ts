@@ -7,9 +7,9 @@
  * leases of adds anyway, so those with few holds keep them in memory until `settle`.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { AgentError, isDiskFull } from '../../base/error.ts';
-import type { Allocate } from '../../system/lent-buffers.ts';
-import type { BlockKey } from '../formats/cid-text.ts';
+import { AgentError, isDiskFull } from '#base/error.ts';
+import type { Allocate } from '#base/system/lent-buffers.ts';
+import type { BlockKey } from '../ipld/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
 import { isLinked } from './content-schema.ts';
 import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';

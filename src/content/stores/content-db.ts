@@ -11,15 +11,15 @@
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError, errorText } from '#base/error.ts';
 import {
   isSqliteDamage,
   isSqliteMisfit,
   openDatabase,
   sqliteCode,
   transactionsOf,
-} from '../../system/sqlite.ts';
-import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
+} from '#base/system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '#base/system/sqlite-defect.ts';
 import { migrateBlockLists } from './block-lists-migration.ts';
 import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
 import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';

@@ -3,10 +3,10 @@
  * a needed block look unneeded, or leads to another block's row, without any error. So a deletion
  * waits for a check of the whole file that is recent, and that began after the last sign of damage.
  */
-import type { Ms } from '../../base/brand.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import { type ChildService, createChildService } from '../../system/child-service.ts';
-import { type CheckedFile, findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
+import type { Ms } from '#base/brand.ts';
+import { type ChildService, createChildService } from '#base/system/child-service.ts';
+import { type CheckedFile, findDefect, isSmallDatabase } from '#base/system/sqlite-defect.ts';
+import { workerFile } from '#base/worker-file.ts';
 import { storeError } from './store-error.ts';
 
 /** A check lasts this multiple of its duration, so checking takes at most 5% of the time. */

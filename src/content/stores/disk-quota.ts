@@ -5,8 +5,8 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { AgentError } from '../../base/error.ts';
-import { noInodesText, reserveBytesDefault } from '../../system/disk-space.ts';
+import { AgentError } from '#base/error.ts';
+import { noInodesText, reserveBytesDefault } from '#base/system/disk-space.ts';
 import type { EmbeddedOptions } from './options.ts';
 
 const recheckMs = 250;

@@ -1,7 +1,7 @@
 /** Tells whether a content folder holds nothing, without opening it as a store. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { openDatabase } from '../../system/sqlite.ts';
+import { openDatabase } from '#base/system/sqlite.ts';
 
 /** Returns false if in doubt. Opening the store then mends the table, or reports the cause. */
 export function isEmptyStore(dir: string): boolean {

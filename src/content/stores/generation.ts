@@ -6,9 +6,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Ms } from '../../base/brand.ts';
-import { isExhaustion, systemCode } from '../../base/error.ts';
-import { writeDurablySync } from '../../system/durable-file.ts';
+import type { Ms } from '#base/brand.ts';
+import { isExhaustion, systemCode } from '#base/error.ts';
+import { writeDurablySync } from '#base/system/durable-file.ts';
 import type { ContentDb } from './content-db.ts';
 
 const raiseEveryMs: Ms = 60_000;

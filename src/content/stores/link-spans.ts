@@ -4,7 +4,7 @@
  * the next version of a large folder shares most spans, and adds only a few rows.
  */
 
-import { present } from '../../base/assert.ts';
+import { present } from '#base/assert.ts';
 import type { ContentDb } from './content-db.ts';
 import type { NodeFigures, NodeId } from './node-id.ts';
 import { blockOf, doubtedStamp, firstSpan, isLostSql, isSpanSql } from './stored-states.ts';

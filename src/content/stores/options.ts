@@ -1,6 +1,6 @@
 /** The settings of a node's content: its store, its port, and the timing of its pins. */
-import type { Ms } from '../../base/brand.ts';
-import type { NetworkKeys } from '../../wire/network-key.ts';
+import type { Ms } from '#base/brand.ts';
+import type { NetworkKeys } from '#base/wire/trust/network-key.ts';
 import type { KuboOptions } from './kubo/kubo-link.ts';
 
 /** The free space needed to rebuild the largest database in `dir` at any time. */

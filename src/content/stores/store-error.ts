@@ -8,11 +8,11 @@ import {
   isDiskFull,
   isExhaustion,
   systemCode,
-} from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import { brokenLinkIn } from '../../system/broken-link.ts';
-import { lacksInodes, noInodesText } from '../../system/disk-space.ts';
-import { sqliteFault } from '../../system/sqlite.ts';
+} from '#base/error.ts';
+import { brokenLinkIn } from '#base/system/broken-link.ts';
+import { lacksInodes, noInodesText } from '#base/system/disk-space.ts';
+import { sqliteFault } from '#base/system/sqlite.ts';
+import { systemReason } from '#base/system-reason.ts';
 
 /** `file`: for errors that do not name theirs. Anything but a failure of the disk is a bug. */
 export function storeError(thrown: unknown, file = 'the content store'): AgentError {

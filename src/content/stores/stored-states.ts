@@ -3,7 +3,7 @@
  * stored format and never change. A constant whose name ends in `Sql` is a condition for a query.
  */
 import type { CID } from 'multiformats/cid';
-import { dagCborCode, dagJsonCode, dagPbCode, rawCode } from '../formats/cid-text.ts';
+import { dagCborCode, dagJsonCode, dagPbCode, rawCode } from '../ipld/cid-text.ts';
 import type { NodeFigures, NodeId } from './node-id.ts';
 
 // blocks.bytes

@@ -4,9 +4,9 @@
  *
  * An answer may be outdated, apart from the node's number: recording a node checks its children.
  */
-import type { Ms } from '../../base/brand.ts';
-import { blockKey } from '../formats/cid-text.ts';
-import { type DagLink, keyOfLink, type WalkKey } from '../formats/dag-walk.ts';
+import type { Ms } from '#base/brand.ts';
+import { blockKey } from '../ipld/cid-text.ts';
+import { type DagLink, keyOfLink, type WalkKey } from '../ipld/dag-walk.ts';
 import type { ContentDb } from './content-db.ts';
 import type { NodeFigures, NodeId } from './node-id.ts';
 import { isStoredSql, kindOfCid, wholenessOf } from './stored-states.ts';

@@ -3,8 +3,8 @@
  * large blocks and syncs take different ways to the disk, so a success of one kind does not excuse
  * the failures of another.
  */
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, type ErrorCode } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, type ErrorCode } from '#base/error.ts';
 import type { BlockFiles } from './embedded/block-files.ts';
 import { rowBytesMax } from './embedded/block-rows.ts';
 import { storeError } from './store-error.ts';

@@ -7,24 +7,24 @@
 import { setMaxListeners } from 'node:events';
 import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { present } from '../../base/assert.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { swept } from '../../system/buffer-sweeper.ts';
+import { present } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { swept } from '#base/system/buffer-sweeper.ts';
 import {
   type Reply,
   type Send,
   type SerializedError,
   serializeError,
-} from '../../system/call-protocol.ts';
-import { type CallContext, createCallServer } from '../../system/call-server.ts';
-import { createCaller } from '../../system/caller.ts';
-import { collectHeap } from '../../system/garbage-collector.ts';
-import { createOwnBuffers, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
-import { limitOldGeneration } from '../../system/old-generation.ts';
+} from '#base/system/call-protocol.ts';
+import { type CallContext, createCallServer } from '#base/system/call-server.ts';
+import { createCaller } from '#base/system/caller.ts';
+import { collectHeap } from '#base/system/garbage-collector.ts';
+import { createOwnBuffers, createSpares, lentBytesMin } from '#base/system/lent-buffers.ts';
+import { limitOldGeneration } from '#base/system/old-generation.ts';
 import type { AddEntry, MemberFacts, PinStatus } from '../api.ts';
 import { openContentService } from '../content-service.ts';
-import { crowdedPieceBytes } from '../formats/file-bytes.ts';
+import { crowdedPieceBytes } from '../ipld/file-bytes.ts';
 import type { ReadOptions } from '../reads.ts';
 import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';

@@ -8,18 +8,18 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
-import { present } from '../../base/assert.ts';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import { deserializeError } from '../../system/call-protocol.ts';
-import { createCallServer } from '../../system/call-server.ts';
-import { type Caller, createCaller } from '../../system/caller.ts';
-import { beginLargeFirstHeap, endLargeFirstHeap } from '../../system/heap-flags.ts';
-import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
-import { leaveDeletedFolder } from '../../system/working-folder.ts';
-import type { Provider } from '../../wire/provider.ts';
+import { present } from '#base/assert.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { deserializeError } from '#base/system/call-protocol.ts';
+import { createCallServer } from '#base/system/call-server.ts';
+import { type Caller, createCaller } from '#base/system/caller.ts';
+import { beginLargeFirstHeap, endLargeFirstHeap } from '#base/system/heap-flags.ts';
+import { lend, lentBytesMin } from '#base/system/lent-buffers.ts';
+import { leaveDeletedFolder } from '#base/system/working-folder.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import { workerFile } from '#base/worker-file.ts';
 import {
   type AddEntry,
   type ContentEngine,
@@ -32,7 +32,7 @@ import {
   type StoredItem,
   type StoreSignal,
 } from '../api.ts';
-import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
+import { cidText, parseCid, rawCode } from '../ipld/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';

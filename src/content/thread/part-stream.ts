@@ -6,14 +6,14 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MessagePort, Transferable } from 'node:worker_threads';
-import { present } from '../../base/assert.ts';
-import { AgentError } from '../../base/error.ts';
+import { present } from '#base/assert.ts';
+import { AgentError } from '#base/error.ts';
 import {
   deserializeError,
   type SerializedError,
   serializeError,
-} from '../../system/call-protocol.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
+} from '#base/system/call-protocol.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
 import type { AddEntry, CarSource } from '../api.ts';
 
 export const partBytesMax = 1024 * 1024;

@@ -6,13 +6,13 @@
 
 import { mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { CidText, EpochId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
-import type { Provider } from '../../wire/provider.ts';
+import type { CidText, EpochId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import type { Provider } from '#base/wire/provider.ts';
 import type { ContentEngine } from '../api.ts';
-import { parseCid } from '../formats/cid-text.ts';
 import { forwardReads } from '../forward-reads.ts';
+import { parseCid } from '../ipld/cid-text.ts';
 import { reserveOf } from '../stores/disk-quota.ts';
 import { isEmptyStore } from '../stores/empty-store.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';

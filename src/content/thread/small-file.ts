@@ -3,7 +3,7 @@
  * a fraction of a stream with its own ports.
  */
 
-import { rejoined } from '../../system/byte-streams.ts';
+import { rejoined } from '#base/system/byte-streams.ts';
 import type { AddEntry, SmallFile } from '../api.ts';
 
 const smallBytesMax = 64 * 1024;

@@ -2,9 +2,9 @@
  * Limits the streamed adds, since each has megabytes in flight. Further ones wait, and are not read
  * meanwhile. An add whose source has stalled is ended only if another one needs its slot.
  */
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
 import type { AddEntry } from '../api.ts';
 
 const stalledMs: Ms = 30_000;

@@ -5,9 +5,9 @@
  */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { Reply, Request, SerializedError } from '../../system/call-protocol.ts';
-import type { Provider } from '../../wire/provider.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import type { Reply, Request, SerializedError } from '#base/system/call-protocol.ts';
+import type { Provider } from '#base/wire/provider.ts';
 import type {
   BackendEvent,
   BlockPlace,
@@ -17,7 +17,7 @@ import type {
   PinStatus,
   StoredItem,
 } from '../api.ts';
-import type { ImportProfile } from '../formats/import-profile.ts';
+import type { ImportProfile } from '../ipld/import-profile.ts';
 import type { ByteStreams, ContentService } from '../service-api.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
 

@@ -4,7 +4,7 @@
  * The gossip may arrive just after the first dial, so an unknown peer waits briefly and is refused
  * if it is still unknown.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 const waitMsDefault: Ms = 3000;
 const waitingMax = 200;

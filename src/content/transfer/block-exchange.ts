@@ -10,11 +10,11 @@
  */
 
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Provider } from '../../wire/provider.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { Provider } from '#base/wire/provider.ts';
 import type { MemberFacts } from '../api.ts';
-import { type BlockKey, blockKey, cidText, impliedBytes, rawCode } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText, impliedBytes, rawCode } from '../ipld/cid-text.ts';
 import type { ContentHost } from './content-host.ts';
 import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
 import {

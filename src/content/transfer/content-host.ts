@@ -3,13 +3,13 @@
  * TLS. A peer needs the network key, and must be the content host of a certified member
  * (admission.ts).
  */
-import { present } from '../../base/assert.ts';
+import { present } from '#base/assert.ts';
+import type { Provider } from '#base/wire/provider.ts';
 import {
   createSilenceWatch,
   type SilenceWatch,
   silentMsMin,
-} from '../../mesh/pnet/silence-watch.ts';
-import type { Provider } from '../../wire/provider.ts';
+} from '#cluster/mesh/pnet/silence-watch.ts';
 import { createAdmission } from './admission.ts';
 import { type ContentPort, openContentPort, type PortOptions } from './content-port.ts';
 import { hostIdOf } from './host-key.ts';

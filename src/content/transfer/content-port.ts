@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { getNetConfig, getThinWaistAddresses } from '@libp2p/utils';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
 
 const handshakeMsMax: Ms = 10_000;
 const handshakesMax = 1024;

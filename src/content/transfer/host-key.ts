@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import { isExhaustion } from '../../base/error.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import { writeDurably } from '../../system/durable-file.ts';
+import { isExhaustion } from '#base/error.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { systemReason } from '#base/system-reason.ts';
 
 export const hostIdOf = (key: PrivateKey): string => peerIdFromPrivateKey(key).toString();
 

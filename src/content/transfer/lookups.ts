@@ -8,10 +8,10 @@
  * for a provider that answers nothing, so thousands of dead roots cannot delay live ones.
  */
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
 import type { MemberFacts } from '../api.ts';
-import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText } from '../ipld/cid-text.ts';
 import type { ProviderLinks } from './provider-links.ts';
 import { type Waiters, waitAmong } from './waiters.ts';
 import type { WantOutbox } from './want-outbox.ts';

@@ -12,13 +12,13 @@
 
 import { isIP } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
-import { callerIdOf, callersMax } from '../../wire/gossip.ts';
-import type { Provider } from '../../wire/provider.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { callerIdOf, callersMax } from '#base/wire/cluster/gossip.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import { plural } from '#base/words.ts';
 import type { MemberFacts } from '../api.ts';
 import type { ContentHost } from './content-host.ts';
 import { requestMsMax } from './transport.ts';

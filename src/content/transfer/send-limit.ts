@@ -2,9 +2,9 @@
  * Limits the bytes that this node sends to other zones. All connections share one token bucket.
  * Each reserves one short slice at a time, so they take turns, and the uplink sees no bursts.
  */
-import type { Ms } from '../../base/brand.ts';
-import { refill, type TokenBucket } from '../../base/token-bucket.ts';
-import { createMutex } from '../../system/mutex.ts';
+import type { Ms } from '#base/brand.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { refill, type TokenBucket } from '#base/token-bucket.ts';
 import type { SendSettings } from '../api.ts';
 
 /** The limit as it applies to one host. */

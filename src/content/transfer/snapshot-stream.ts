@@ -11,12 +11,12 @@ import { open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { zstdCompress } from 'node:zlib';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { sweepAfter } from '../../system/buffer-sweeper.ts';
-import { atMost, withDeadline } from '../../system/deadline.ts';
-import { collectHeap } from '../../system/garbage-collector.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { sweepAfter } from '#base/system/buffer-sweeper.ts';
+import { atMost, withDeadline } from '#base/system/deadline.ts';
+import { collectHeap } from '#base/system/garbage-collector.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
 import type { SnapshotPull, SnapshotSource } from '../api.ts';
 import { type BlockRequests, type RequestHandler, snapshotMark } from './transport.ts';
 
@@ -38,7 +38,7 @@ const piecesPerCollection = 12;
 
 /** Each piece becomes a frame of its own, which is how the public snapshots are made too. */
 async function* packedExport(endpoint: Endpoint, signal: AbortSignal): AsyncGenerator<Buffer> {
-  const { exportChain } = await import('../../daemons/lotus/chain-export.ts');
+  const { exportChain } = await import('#daemons/lotus/chain-export.ts');
   let pieces = 0;
   for await (const bytes of exportChain(endpoint, signal)) {
     yield await promisify(zstdCompress)(bytes, { chunkSize: 256 * 1024 });

@@ -1,10 +1,10 @@
 /** What the block exchange and the transport between members (`tls/`) have in common. */
 import type { PrivateKey } from '@libp2p/interface';
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../base/brand.ts';
-import type { SilenceWatch } from '../../mesh/pnet/silence-watch.ts';
-import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { BlockKey } from '../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import type { NetworkKeys } from '#base/wire/trust/network-key.ts';
+import type { SilenceWatch } from '#cluster/mesh/pnet/silence-watch.ts';
+import type { BlockKey } from '../ipld/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { Admission } from './admission.ts';
 import type { SendLimit } from './send-limit.ts';

@@ -3,7 +3,7 @@
  * cancel waits for another want or the next tick, because it only frees the provider's memory.
  */
 import type { CID } from 'multiformats/cid';
-import { type BlockKey, blockKey } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey } from '../ipld/cid-text.ts';
 import type { ContentHost } from './content-host.ts';
 import type { Want } from './transport.ts';
 

@@ -5,7 +5,7 @@
  * peer restarts.
  */
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { outdatedEverywhere, type Problem } from '../api.ts';
 import { type Endpoint, withClient } from '../daemon-client.ts';
 import { rpc } from '../kubo/kubo-rpc.ts';

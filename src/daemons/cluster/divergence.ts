@@ -3,7 +3,7 @@
  * Services that have lost their history never unpin its entries, and take nothing over from a
  * follower. So only an empty datastore brings such a follower back.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { restAfterListing } from '../listing-pace.ts';
 
 /** Longer than a change takes to arrive, and than both sides take to list it. */

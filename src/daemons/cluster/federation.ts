@@ -8,7 +8,7 @@ import { base58btc } from 'multiformats/bases/base58';
 import { decode } from 'multiformats/hashes/digest';
 import { identity } from 'multiformats/hashes/identity';
 import { sha256 } from 'multiformats/hashes/sha2';
-import type { DaemonType } from '../../wire/enums.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 
 type ClusterKind = Extract<DaemonType, 'ipfs_cluster_service' | 'ipfs_cluster_follow'>;
 

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeDurably } from '../../system/durable-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
 import { CauseError } from '../cause.ts';
 
 /** The placeholder for `init`, which stores the URL without fetching it. */

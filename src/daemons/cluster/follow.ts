@@ -8,9 +8,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { listenAddresses } from '../../base/tcp-address.ts';
-import { plural } from '../../base/words.ts';
-import { copyDurably, writeDurably } from '../../system/durable-file.ts';
+import { copyDurably, writeDurably } from '#base/system/durable-file.ts';
+import { listenAddresses } from '#base/tcp-address.ts';
+import { plural } from '#base/words.ts';
 import {
   type DaemonAdapter,
   type DaemonContext,

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import { CauseError } from '../cause.ts';
 import type { Endpoint } from '../daemon-client.ts';
 import { withClient } from '../daemon-client.ts';

@@ -4,7 +4,7 @@
  * missing `/p2p/PEERID` is resolved when the follower starts.
  */
 import { z } from 'zod';
-import { tcpAddress } from '../../base/tcp-address.ts';
+import { tcpAddress } from '#base/tcp-address.ts';
 
 const hostPort = /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9.-]+):(\d{1,5})$/;
 const addressOf = /^\/(ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/]+(\/(tcp|udp)\/\d{1,5}[^\s,]*)?$/;

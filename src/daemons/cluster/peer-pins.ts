@@ -4,8 +4,8 @@
  * listing is expensive. It rests for as long as nothing suggests that it has changed.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Ms } from '../../base/brand.ts';
-import { plural } from '../../base/words.ts';
+import type { Ms } from '#base/brand.ts';
+import { plural } from '#base/words.ts';
 import type { Finding, Problem } from '../api.ts';
 import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.ts';
 import { findKuboPin } from '../kubo/kubo-pins.ts';

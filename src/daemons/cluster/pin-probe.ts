@@ -5,9 +5,9 @@
  * problem. It never shows up as fewer pins or as an unresponsive daemon.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { withDeadline } from '../../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 /** `onPart` is called as data arrives. Only idle time is limited, as pinsets may be large. */

@@ -3,7 +3,7 @@
  * a large pin may rightly run for hours. So the evidence is the list of blocks that its kubo waits
  * for: a pin's root stays on it, or other blocks stay while none arrives.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 const stalledAfterMs: Ms = 20_000;
 

@@ -4,7 +4,7 @@
  * answers `/health` and `/pins` on the follower's default port, so those prove nothing.
  */
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 const peerId = z.string().min(1).max(128);

@@ -3,9 +3,9 @@
  * restart between two requests.
  */
 import { basename } from 'node:path';
-import type { Ms } from '../../base/brand.ts';
-import { isLoopbackUrl } from '../../system/loopback.ts';
-import { bootId, pidExists } from '../../system/process-identity.ts';
+import type { Ms } from '#base/brand.ts';
+import { isLoopbackUrl } from '#base/system/loopback.ts';
+import { bootId, pidExists } from '#base/system/process-identity.ts';
 import type { DaemonView } from '../api.ts';
 import { identityOf, isAlive, ownerOf, type ProcessId } from '../proc.ts';
 

@@ -6,8 +6,8 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { listenAddresses } from '../../base/tcp-address.ts';
-import { plural } from '../../base/words.ts';
+import { listenAddresses } from '#base/tcp-address.ts';
+import { plural } from '#base/words.ts';
 import type { DaemonAdapter, DaemonContext, DaemonHome, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';

@@ -6,7 +6,7 @@ import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 
 export interface TemplatePort {
   readonly origin: string;

@@ -2,7 +2,7 @@
  * A kubo on the public network tells strangers of every block. The agent does not reconfigure a
  * user's own kubo, so such a kubo gets content only after a line of the configuration has said so.
  */
-import { consentLine } from '../../wording/daemon-text.ts';
+import { consentLine } from '#base/wording/daemon-text.ts';
 import type { DaemonView } from '../api.ts';
 import type { DaemonOptions } from '../options.ts';
 

@@ -1,7 +1,7 @@
 /** Finds out which network an external kubo is in. Its API does not show whether it has a key. */
 import { createConnection } from 'node:net';
-import type { Ms } from '../../base/brand.ts';
-import { bareHostOf } from '../../system/loopback.ts';
+import type { Ms } from '#base/brand.ts';
+import { bareHostOf } from '#base/system/loopback.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { firstPort } from '../listen-address.ts';
 import { type KuboNetwork, networkOf } from './kubo-network.ts';

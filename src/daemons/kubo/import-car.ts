@@ -1,6 +1,6 @@
 /** Imports the blocks of a CAR stream into kubo without pinning them. */
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.ts';
 
 const lineSchema = z.looseObject({

@@ -4,7 +4,7 @@
  * named after the node. The claim of a former member does not count.
  */
 import { z } from 'zod';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { rpc } from './kubo-rpc.ts';
 

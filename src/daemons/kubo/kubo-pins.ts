@@ -1,6 +1,6 @@
 /** The kubo RPC calls that read and restore pins, and shield blocks from garbage collection. */
 import { z } from 'zod';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { rpc } from './kubo-rpc.ts';
 

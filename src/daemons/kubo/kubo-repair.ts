@@ -1,9 +1,9 @@
 /** Mends the damage that keeps kubo from opening its repo, or names the remedy. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { copyDurably } from '../../system/durable-file.ts';
-import { readStored } from '../../system/stored-file.ts';
-import { repositoryDamaged } from '../../wire/daemon-repository.ts';
+import { copyDurably } from '#base/system/durable-file.ts';
+import { readStored } from '#base/system/stored-file.ts';
+import { repositoryDamaged } from '#base/wire/fleet/daemon-repository.ts';
 import type { Exit } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { madeByAgent } from '../repo-init.ts';

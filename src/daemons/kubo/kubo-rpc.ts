@@ -1,6 +1,6 @@
 /** The kubo RPC calls for probes, peering and shutdown. A schema checks each body read. */
 import { z } from 'zod';
-import { errorText } from '../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Json } from './json-paths.ts';
 

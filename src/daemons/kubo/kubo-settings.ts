@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { writeDurably } from '../../system/durable-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
 import type { DaemonHome } from '../api.ts';
 import type { DaemonOptions } from '../options.ts';
 import { readJsonFile } from '../process.ts';

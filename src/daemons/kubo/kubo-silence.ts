@@ -2,7 +2,7 @@
  * Notices that kubo's connections carry nothing any more. Behind a firewall that drops packets, it
  * goes on listing its peers for up to 40 s. Bytes that arrive are the evidence, or else a ping.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 const quietMsMax: Ms = 10_000;
 const pingedMax = 8;

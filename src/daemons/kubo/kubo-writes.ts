@@ -3,9 +3,9 @@
  * and all reads go on working. The agent's own pins are the evidence. A managed kubo also gets a
  * trial pin, but only after a failed pin or a full disk, so a resting kubo is never written to.
  */
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { withDeadline } from '../../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
 import { type Problem, stuck } from '../api.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { roomBytesMin } from '../start-conditions.ts';

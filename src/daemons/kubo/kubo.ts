@@ -7,13 +7,13 @@
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { asAgentError, errorText, systemCode } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { repositoryLost } from '../../wire/daemon-repository.ts';
-import type { Role } from '../../wire/member.ts';
+import { asAgentError, errorText, systemCode } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import { repositoryLost } from '#base/wire/fleet/daemon-repository.ts';
+import { plural } from '#base/words.ts';
 import {
   type DaemonAdapter,
   type DaemonContext,

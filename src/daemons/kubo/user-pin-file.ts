@@ -2,8 +2,8 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { writeDurably } from '../../system/durable-file.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { readStoredJson } from '#base/system/stored-file.ts';
 
 const noteSchema = z.object({
   name: z.string(),

@@ -5,9 +5,9 @@
 
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { clipped } from '../../base/words.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { clipped } from '#base/words.ts';
 import type { Endpoint } from '../daemon-client.ts';
 
 /** As in the public snapshots. Validating a block needs the state of 900 epochs before it. */

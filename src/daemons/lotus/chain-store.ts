@@ -14,10 +14,10 @@ import { existsSync } from 'node:fs';
 import { cp, lstat, mkdir, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { AgentError, systemCode } from '../../base/error.ts';
-import { syncPath, syncTree, writeDurably } from '../../system/durable-file.ts';
-import { createMutex } from '../../system/mutex.ts';
-import { checkedJson, readStoredJson } from '../../system/stored-file.ts';
+import { AgentError, systemCode } from '#base/error.ts';
+import { syncPath, syncTree, writeDurably } from '#base/system/durable-file.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { checkedJson, readStoredJson } from '#base/system/stored-file.ts';
 
 const noteSchema = z.object({
   stage: z.enum(['ready', 'set-aside', 'import', 'trial', 'delete-old', 'delete-new', 'put-back']),

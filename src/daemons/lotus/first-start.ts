@@ -6,9 +6,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeDurably } from '../../system/durable-file.ts';
-import { expandHome } from '../../system/home.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { expandHome } from '#base/system/home.ts';
+import { readStoredJson } from '#base/system/stored-file.ts';
 import { CauseError } from '../cause.ts';
 import type { Flags } from './settings.ts';
 

@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { readStored } from '../../system/stored-file.ts';
+import { readStored } from '#base/system/stored-file.ts';
 import type { DaemonContext, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { readRenewalNote } from './chain-store.ts';

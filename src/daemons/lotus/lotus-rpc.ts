@@ -5,9 +5,9 @@
  */
 
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { clipped } from '../../base/words.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { clipped } from '#base/words.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 const bytesMax = 16 * 1024 * 1024;

@@ -4,7 +4,7 @@
  * queried every few seconds, head and peers at every probe.
  */
 import { basename, join } from 'node:path';
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError, errorText } from '#base/error.ts';
 import type { DaemonAdapter, DaemonContext, Finding } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import type { BinaryChoice } from '../binaries.ts';

@@ -1,7 +1,7 @@
 /** Reads a Filecoin node's folder: which program it belongs to, and where the node answers. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCode } from '../../base/error.ts';
+import { systemCode } from '#base/error.ts';
 import type { DaemonContext } from '../api.ts';
 import type { Endpoint } from '../daemon-client.ts';
 import type { Program } from './settings.ts';

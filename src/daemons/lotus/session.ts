@@ -2,8 +2,8 @@
  * What the adapter remembers about one address and token of a Filecoin node. Lotus logs every call
  * that it refuses, with a stack trace, so a refused call is not repeated for a while.
  */
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
 import type { Problem } from '../api.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { type LotusStock, probeHead, takeLotusStock } from './lotus-probe.ts';

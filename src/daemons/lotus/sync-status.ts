@@ -4,7 +4,7 @@
  * a few epochs of now.
  */
 
-import { syncedEpochsMax } from '../../wire/chain-report.ts';
+import { syncedEpochsMax } from '#base/wire/fleet/chain-report.ts';
 import type { DaemonPhase } from '../supervise/api.ts';
 
 export type SyncStatus = 'synced' | 'syncing' | 'checking' | 'error';

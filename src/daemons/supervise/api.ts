@@ -8,10 +8,10 @@
  * within the cool-down plus jitter.
  */
 
-import type { Ms } from '../../base/brand.ts';
-import type { DaemonState } from '../../wire/enums.ts';
-import type { DaemonCause, daemonStartText, daemonStopText } from '../../wording/daemon-text.ts';
-import type { CodeOf } from '../../wording/phrases.ts';
+import type { Ms } from '#base/brand.ts';
+import type { DaemonState } from '#base/wire/enums.ts';
+import type { DaemonCause, daemonStartText, daemonStopText } from '#base/wording/daemon-text.ts';
+import type { CodeOf } from '#base/wording/phrases.ts';
 
 /** The operator's desired state. `stopped` persists across restarts and is never healed. */
 export type Desired = 'started' | 'stopped';

@@ -2,8 +2,8 @@
  * The phases of a supervised daemon, the data of each, and their mapping to reported states.
  * supervisor.ts implements the transitions.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { DaemonState } from '../../wire/enums.ts';
+import type { Ms } from '#base/brand.ts';
+import type { DaemonState } from '#base/wire/enums.ts';
 import type { Cause, StartReason, SupervisePolicy } from './api.ts';
 
 export interface Starting {

@@ -5,10 +5,10 @@
  * Invariant: no window of one cool-down contains more than `startsMax` automatic starts.
  */
 
-import { assert } from '../../base/assert.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import type { Ms } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
+import { assert } from '#base/assert.ts';
+import { backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
 import { type Cause, isCold, type SupervisePolicy, type SuperviseRecord } from './api.ts';
 
 /** A cool-down is stretched by up to this fraction, so a fleet does not restart in lockstep. */

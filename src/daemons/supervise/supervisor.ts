@@ -7,9 +7,9 @@
  *   in a row it is a crash loop, which is retried once per cool-down forever.
  * - While a dependency is down, the daemon is left alone and nothing counts as its failure.
  */
-import { assert } from '../../base/assert.ts';
-import type { Ms } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
+import { assert } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
 import {
   type Cause,
   isCold,

@@ -4,9 +4,9 @@
  * would wait for its pin timeout, two minutes by default.
  */
 
-import type { CidText } from '../../base/brand.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
+import type { CidText } from '#base/brand.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { PinReport } from '#replication/pin-reports.ts';
 
 /** Further pins that wait are left to the mirror's scan. */
 const waitingMax = 256;

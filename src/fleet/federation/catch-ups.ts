@@ -2,9 +2,9 @@
  * Tracks the callers that wait for the mirror to take in ipfs-cluster's latest pins. Only a round
  * that begins after a call answers it, and all calls before that round share its one listing.
  */
-import type { Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { pause, withDeadline } from '../../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { pause, withDeadline } from '#base/system/deadline.ts';
 
 export const catchUpMsMax: Ms = 45_000;
 /** The part of that time in which a service may finish its start, as after a boot. */

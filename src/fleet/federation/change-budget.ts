@@ -2,7 +2,7 @@
  * Limits the writes of one shared round. The pins that ipfs-cluster lacks have their own limit, so
  * they never wait behind changes to the pins that it has, such as the moves after a restore.
  */
-import type { CidText } from '../../base/brand.ts';
+import type { CidText } from '#base/brand.ts';
 
 export interface ChangeBudgetDeps {
   /** The limit for each of the two kinds. */

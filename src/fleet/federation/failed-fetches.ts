@@ -2,10 +2,10 @@
  * Reads from a managed peer's output whether it fails to fetch the changes that others announce.
  * Its API does not tell, and its own writes keep its pin count moving meanwhile.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { DaemonView } from '../../daemons/api.ts';
-import type { OutputLog } from '../../daemons/output-log.ts';
-import type { DaemonType } from '../../wire/enums.ts';
+import type { Ms } from '#base/brand.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import type { OutputLog } from '#daemons/output-log.ts';
 
 const linesMax = 4000;
 const failurePattern = /error processing new head: error getting root delta priority/;

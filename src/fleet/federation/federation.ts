@@ -9,10 +9,25 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { type DaemonView, outdatedEverywhere, type Problem } from '../../daemons/api.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
+import {
+  type ClusterDaemon,
+  clusterDaemonAnswerSchema,
+  clusterDaemonSchema,
+} from '#base/wire/fleet/federation-message.ts';
+import { clusterSecretOf } from '#base/wire/trust/key-marks.ts';
+import { networkKeyFingerprint } from '#base/wire/trust/network-key.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Config } from '#cluster/config/config.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { createCachedQuery } from '#cluster/replica/cached-query.ts';
+import { type DaemonView, outdatedEverywhere, type Problem } from '#daemons/api.ts';
 import {
   daemonIssue,
   type Federation,
@@ -20,24 +35,9 @@ import {
   type FederationView,
   peerAddresses,
   trustedPeers,
-} from '../../daemons/cluster/federation.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Config } from '../../node/config/config.ts';
-import type { Node } from '../../node/node.ts';
-import { createCachedQuery } from '../../node/replica/cached-query.ts';
-import type { CatalogQuery } from '../../store/api.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { DaemonType } from '../../wire/enums.ts';
-import {
-  type ClusterDaemon,
-  clusterDaemonAnswerSchema,
-  clusterDaemonSchema,
-} from '../../wire/federation-message.ts';
-import { clusterSecretOf } from '../../wire/key-marks.ts';
-import { networkKeyFingerprint } from '../../wire/network-key.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
-import type { Restarts } from '../restarts.ts';
+} from '#daemons/cluster/federation.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import type { Restarts } from '../restarts/restarts.ts';
 import { createFailedFetches } from './failed-fetches.ts';
 import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 import { createPinsets } from './pinsets.ts';

@@ -5,18 +5,18 @@
  */
 
 import { z } from 'zod';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { ownState } from '../../daemons/cluster/rest.ts';
-import { type DaemonClient, readAnswer, withClient } from '../../daemons/daemon-client.ts';
-import { repoStat } from '../../daemons/kubo/kubo-rpc.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { Answer } from '../../wire/answers/answer.ts';
-import { cid as cidSchema } from '../../wire/fields.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
+import { cid as cidSchema } from '#base/wire/fields.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { ownState } from '#daemons/cluster/rest.ts';
+import { type DaemonClient, readAnswer, withClient } from '#daemons/daemon-client.ts';
+import { repoStat } from '#daemons/kubo/kubo-rpc.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 
 const askMsMax: Ms = 1000;
 const roundMs: Ms = 5000;

@@ -4,16 +4,16 @@
  * brings each copy into kubo anyway, so its pins only have to be told of the blocks.
  */
 import { LRUCache } from 'lru-cache';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { wantedCid } from '../../content/formats/cid-text.ts';
-import { ownQueue, recover } from '../../daemons/cluster/rest.ts';
-import { type DaemonClient, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
-import { importCar } from '../../daemons/kubo/import-car.ts';
-import { wakeWaiters } from '../../daemons/kubo/wake-waiters.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { wantedCid } from '#content/ipld/cid-text.ts';
+import { ownQueue, recover } from '#daemons/cluster/rest.ts';
+import { type DaemonClient, type Endpoint, withClient } from '#daemons/daemon-client.ts';
+import { importCar } from '#daemons/kubo/import-car.ts';
+import { wakeWaiters } from '#daemons/kubo/wake-waiters.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 
 const roundMs: Ms = 5000;
 const silentMsMax: Ms = 60_000;

@@ -3,8 +3,8 @@
  * so a round waits briefly for it and then moves on while it continues. Pins start round-robin in
  * CID order, so that those whose blocks never arrive can't starve the rest.
  */
-import type { Ms } from '../../base/brand.ts';
-import { pause } from '../../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { pause } from '#base/system/deadline.ts';
 
 const atOnceMax = 8;
 const waitMsMax: Ms = 2000;

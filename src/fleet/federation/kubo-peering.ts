@@ -5,24 +5,24 @@
  * unless it is private and they are public, or the other way round.
  */
 import { randomInt } from 'node:crypto';
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { peerIdOf } from '../../daemons/cluster/foreign.ts';
-import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { isOnThisMachine } from '../../daemons/kubo/kubo-network.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { clusterDaemonSchema } from '#base/wire/fleet/federation-message.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { peerIdOf } from '#daemons/cluster/foreign.ts';
+import { type DaemonClient, withClient } from '#daemons/daemon-client.ts';
+import { isOnThisMachine } from '#daemons/kubo/kubo-network.ts';
 import {
   connectedPeers,
   connectTo,
   isSilent,
   kuboAddresses,
   ownId,
-} from '../../daemons/kubo/kubo-rpc.ts';
-import { createSilenceWatch } from '../../daemons/kubo/kubo-silence.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { DaemonOptions } from '../../daemons/options.ts';
-import type { Node } from '../../node/node.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { clusterDaemonSchema } from '../../wire/federation-message.ts';
+} from '#daemons/kubo/kubo-rpc.ts';
+import { createSilenceWatch } from '#daemons/kubo/kubo-silence.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 
 const roundMs: Ms = 3000;

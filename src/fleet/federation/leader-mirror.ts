@@ -3,12 +3,12 @@
  * ipfs-cluster's latest pins before a backup. The requests have no body, and the answers are JSON.
  */
 import { z } from 'zod';
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { readAnswer } from '../../daemons/daemon-client.ts';
-import type { Node } from '../../node/node.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { readAnswer } from '#daemons/daemon-client.ts';
 import { catchUpMsMax } from './catch-ups.ts';
 import type { Mirror, MirrorState } from './mirror.ts';
 

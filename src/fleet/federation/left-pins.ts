@@ -6,7 +6,7 @@
  * if the peer had it before its start, has not had it since as far as the agent saw, and the
  * catalog removed it around that start.
  */
-import type { LogIndex, Ms } from '../../base/brand.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
 
 /** By then the mirror has made a forgotten pin again, and the peer removes it by itself. */
 const aroundStartMs: Ms = 600_000;

@@ -4,12 +4,12 @@
  * another has kept. No kubo can pin a placeholder, so the service's probe reports it as stalled or
  * failed. Only such a report makes the agent read the service's queue.
  */
-import type { Ms } from '../../base/brand.ts';
-import { ownQueue, unpin } from '../../daemons/cluster/rest.ts';
-import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { ownQueue, unpin } from '#daemons/cluster/rest.ts';
+import { type DaemonClient, withClient } from '#daemons/daemon-client.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import { isPlaceholder } from './reallocate.ts';
 
 const roundMs: Ms = 10_000;

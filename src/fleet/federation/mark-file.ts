@@ -2,10 +2,10 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
-import type { ListedMark } from '../../replication/adoption/removal-rules.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { checkedJson, readStoredJson } from '../../system/stored-file.ts';
+import { AgentError } from '#base/error.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { checkedJson, readStoredJson } from '#base/system/stored-file.ts';
+import type { ListedMark } from '#replication/adoption/removal-rules.ts';
 
 const markSchema = z.object({
   process: z.string(),

@@ -5,9 +5,9 @@
  * every node that is to get it has space.
  */
 
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import type { Wanted } from './mirrored-pin.ts';
 
 /** Kept free on every disk, because the agent needs space and peers' reports are a little old. */

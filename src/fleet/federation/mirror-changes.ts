@@ -6,10 +6,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import { isOver } from '../../catalog/apply-operations.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import { isOver } from '#cluster/catalog/fleet/apply-operations.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { Node } from '#cluster/node/node.ts';
 import {
   allocatablePeers,
   allocation,
@@ -22,15 +25,12 @@ import {
   recover,
   repin,
   unpin,
-} from '../../daemons/cluster/rest.ts';
-import type { DaemonClient, Endpoint } from '../../daemons/daemon-client.ts';
-import { hasBlock, importCar } from '../../daemons/kubo/import-car.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { rewrittenMark } from '../../replication/adoption/removal-rules.ts';
-import { writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import type { EmitEvent } from '../../wire/event.ts';
+} from '#daemons/cluster/rest.ts';
+import type { DaemonClient, Endpoint } from '#daemons/daemon-client.ts';
+import { hasBlock, importCar } from '#daemons/kubo/import-car.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { rewrittenMark } from '#replication/adoption/removal-rules.ts';
+import { writtenAtMsOf } from '#replication/adoption/their-pins.ts';
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
 import { dropsPeer, isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';

@@ -3,8 +3,8 @@
  * goes as fast as a small share of the time allows. At rest it lists at a pace that the number of
  * pins sets, and compares each list once.
  */
-import type { LogIndex, Ms } from '../../base/brand.ts';
-import { restAfterListing } from '../../daemons/listing-pace.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
+import { restAfterListing } from '#daemons/listing-pace.ts';
 
 /** The largest share of the time that listing takes. */
 const listShareMax = 1 / 20;

@@ -4,11 +4,11 @@
  * into one window.
  */
 
-import type { CidText } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { differenceOf } from '../../replication/holder/list-difference.ts';
-import { type ChangeCursor, createChangeCursor } from '../../replication/machine/pin-changes.ts';
-import type { CatalogQuery } from '../../store/api.ts';
+import type { CidText } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import { differenceOf } from '#replication/holder/list-difference.ts';
+import { type ChangeCursor, createChangeCursor } from '#replication/machine/pin-changes.ts';
 import type { MirrorNode } from './mirror-changes.ts';
 import type { ServicePinset } from './service-pinset.ts';
 

@@ -8,16 +8,16 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { pinsetBehind } from '../../daemons/api.ts';
-import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
-import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { plural } from '#base/words.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import { pinsetBehind } from '#daemons/api.ts';
+import { type ClusterAllocation, isOurs } from '#daemons/cluster/rest.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
+import { createDaemonClient, type DaemonClient } from '#daemons/daemon-client.ts';
 import { type ArrivalsDeps, createArrivals } from './arrivals.ts';
 import { createCatchUps } from './catch-ups.ts';
 import { createChangeBudget } from './change-budget.ts';

@@ -1,10 +1,10 @@
 /** Translates a catalog pin into ipfs-cluster's terms, and compares it with the pin there. */
-import type { PeerId } from '../../base/brand.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { type ClusterAllocation, isFor } from '../../daemons/cluster/rest.ts';
-import { bytesUnknown } from '../../replication/plan/stored-size.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
+import type { PeerId } from '#base/brand.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { type ClusterAllocation, isFor } from '#daemons/cluster/rest.ts';
+import { bytesUnknown } from '#replication/plan/stored-size.ts';
 
 export interface Wanted {
   readonly cid: string;

@@ -3,12 +3,14 @@
  * It gathers the facts for adoption/removal-rules.ts, and then removes a pin, holds its removal for
  * the operator, or returns it to be pinned there again.
  */
-import { present } from '../../base/assert.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
+import { present } from '#base/assert.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { RecordedPin } from '#base/wire/fleet/federation-message.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { removalsAllowed } from '#cluster/replica/unpin-guard.ts';
 import {
   type Fate,
   fateOf,
@@ -17,9 +19,7 @@ import {
   recordedPinOf,
   removalRowOf,
   sharedPinRemoval,
-} from '../../replication/adoption/removal-rules.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import type { RecordedPin } from '../../wire/federation-message.ts';
+} from '#replication/adoption/removal-rules.ts';
 import { noAnswers, type PeerAnswers } from './peer-pinsets.ts';
 import type { Witness } from './witness.ts';
 

@@ -6,19 +6,19 @@
  * A member removes only what it would remove as the leader, and confirms each removal by a
  * linearizable read.
  */
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { allocation, type ClusterAllocation, unpin } from '../../daemons/cluster/rest.ts';
-import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { restAfterListing } from '../../daemons/listing-pace.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { isMirrorsWrite, removedUpToMs } from '../../replication/adoption/removal-rules.ts';
-import { isPart, writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { EmitEvent } from '../../wire/event.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { allocation, type ClusterAllocation, unpin } from '#daemons/cluster/rest.ts';
+import { type DaemonClient, withClient } from '#daemons/daemon-client.ts';
+import { restAfterListing } from '#daemons/listing-pace.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { isMirrorsWrite, removedUpToMs } from '#replication/adoption/removal-rules.ts';
+import { isPart, writtenAtMsOf } from '#replication/adoption/their-pins.ts';
 import { isPausedAt } from './mirror-changes.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 

@@ -1,14 +1,14 @@
 /** Asks the other nodes whether their ipfs-cluster peers have some pins, or have seen them go. */
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { Node } from '../../node/node.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
 import {
   type PinsetHasAnswer,
   pinsetHasAnswerSchema,
   pinsetHasSchema,
   type RecordedPin,
-} from '../../wire/federation-message.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+} from '#base/wire/fleet/federation-message.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
 
 const request = 'pinset-has';
 const askMsMax: Ms = 10_000;

@@ -2,13 +2,13 @@
  * Has a managed ipfs-cluster peer make the pins that a restart has broken off. By itself it does so
  * only every 12 minutes. It never repeats a failed unpin, which user-pins.ts finishes instead.
  */
-import type { Ms } from '../../base/brand.ts';
-import { isBrokenOff } from '../../daemons/cluster/peer-pins.ts';
-import { recoverAll } from '../../daemons/cluster/rest.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { isBrokenOff } from '#daemons/cluster/peer-pins.ts';
+import { recoverAll } from '#daemons/cluster/rest.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 
 const roundMs: Ms = 5000;
 const silentMsMax: Ms = 45_000;

@@ -3,13 +3,13 @@
  * their pins. It uses what probes and gossip have brought, and asks nobody. Only the side that
  * is cut off reports it. A daemon that is down or restarts as planned is not missed.
  */
-import type { Ms } from '../../base/brand.ts';
-import { listOf, plural } from '../../base/words.ts';
-import { type DaemonView, type Problem, pinsetBehind } from '../../daemons/api.ts';
-import type { FederationPeer } from '../../daemons/cluster/federation.ts';
-import { restAfterListing } from '../../daemons/listing-pace.ts';
-import type { MemberHealth } from '../../health/api.ts';
-import type { DaemonType } from '../../wire/enums.ts';
+import type { Ms } from '#base/brand.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
+import { listOf, plural } from '#base/words.ts';
+import type { MemberHealth } from '#cluster/health/api.ts';
+import { type DaemonView, type Problem, pinsetBehind } from '#daemons/api.ts';
+import type { FederationPeer } from '#daemons/cluster/federation.ts';
+import { restAfterListing } from '#daemons/listing-pace.ts';
 
 const namedMax = 3;
 const kuboApartMs: Ms = 9000;

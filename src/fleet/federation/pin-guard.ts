@@ -3,15 +3,22 @@
  * before its ipfs-cluster daemon starts, and when the leader announces a change of the pinset.
  */
 
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { kuboChangesIn } from '../../daemons/cluster/kubo-changes.ts';
-import { isBrokenOff } from '../../daemons/cluster/peer-pins.ts';
-import { ownQueue, ownState } from '../../daemons/cluster/rest.ts';
-import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { createDaemonClient, type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import { pinsetAnswerSchema } from '#base/wire/fleet/federation-message.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { kuboChangesIn } from '#daemons/cluster/kubo-changes.ts';
+import { isBrokenOff } from '#daemons/cluster/peer-pins.ts';
+import { ownQueue, ownState } from '#daemons/cluster/rest.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
+import { createDaemonClient, type DaemonClient, withClient } from '#daemons/daemon-client.ts';
+import { isAgentsPin } from '#daemons/kubo/agent-pins.ts';
 import {
   addPin,
   findKuboPin,
@@ -19,19 +26,12 @@ import {
   removePin,
   shield,
   unshield,
-} from '../../daemons/kubo/kubo-pins.ts';
-import { createPinActivity } from '../../daemons/kubo/pin-activity.ts';
-import { openUserPinFile } from '../../daemons/kubo/user-pin-file.ts';
-import { restAfterListing } from '../../daemons/listing-pace.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { everywhere } from '../../replication/adoption/their-pins.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { pagesOf } from '../../system/pages.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { EmitEvent } from '../../wire/event.ts';
-import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+} from '#daemons/kubo/kubo-pins.ts';
+import { createPinActivity } from '#daemons/kubo/pin-activity.ts';
+import { openUserPinFile } from '#daemons/kubo/user-pin-file.ts';
+import { restAfterListing } from '#daemons/listing-pace.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { everywhere } from '#replication/adoption/their-pins.ts';
 import { wantedOf } from './mirrored-pin.ts';
 import { createUserPins, type PinSources, type UserPins } from './user-pins.ts';
 

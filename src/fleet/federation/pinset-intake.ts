@@ -4,14 +4,14 @@
  * mirror's scan or its changes. The mirror's own new entries get their rows in the round that made
  * them, because only the unpin of a pin with a row can be followed.
  */
-import type { CidText, Ms, Term } from '../../base/brand.ts';
-import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import type { Copies } from '../../catalog/pin-request.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import { type Intake, type IntakeContext, intakeOf } from '../../replication/adoption/intake.ts';
-import { type TheirPin, writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
-import { takeOver } from '../../wire/adoption-rows.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText, Ms, Term } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import { takeOver } from '#base/wire/replication/adoption-rows.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Copies } from '#cluster/catalog/pins/pin-request.ts';
+import { type Intake, type IntakeContext, intakeOf } from '#replication/adoption/intake.ts';
+import { type TheirPin, writtenAtMsOf } from '#replication/adoption/their-pins.ts';
 import type { MirrorChanges, MirrorTarget } from './mirror-changes.ts';
 import type { ServicePinset } from './service-pinset.ts';
 

@@ -2,16 +2,16 @@
  * Serves, page by page, the pins that the leader's service allocates to each ipfs-cluster peer. A
  * pinset is served only if it was read completely, and only while it is fresh.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { Node } from '../../node/node.ts';
+import type { Ms } from '#base/brand.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
 import {
   type PinsetAnswer,
   type PinsetRequest,
   pinsetAnswerSchema,
   pinsetPageMax,
   pinsetSchema,
-} from '../../wire/federation-message.ts';
-import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+} from '#base/wire/fleet/federation-message.ts';
+import type { Node } from '#cluster/node/node.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
 export type Pinset = Pick<ServicePinset, 'cids'> & {

@@ -12,7 +12,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { sha256 } from 'multiformats/hashes/sha2';
-import { rawCode } from '../../content/formats/cid-text.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
 import {
   allocationSchema,
   type ClusterAllocation,
@@ -21,8 +21,8 @@ import {
   movingMarks,
   repin,
   unpin,
-} from '../../daemons/cluster/rest.ts';
-import type { DaemonClient } from '../../daemons/daemon-client.ts';
+} from '#daemons/cluster/rest.ts';
+import type { DaemonClient } from '#daemons/daemon-client.ts';
 
 /** The first half of a placeholder's digest. The rest is random. */
 const digestStart = Buffer.from('bellwether: move');

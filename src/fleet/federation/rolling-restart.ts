@@ -6,18 +6,18 @@
  * for its turn in each round from then on. Like every automatic action, it waits while healing is
  * suspended.
  */
-import type { Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import type { DaemonType } from '#base/wire/enums.ts';
 import {
   type DaemonView,
   outdated,
   outdatedEverywhere,
   type Problem,
   stuck,
-} from '../../daemons/api.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { DaemonType } from '../../wire/enums.ts';
-import type { Restarts } from '../restarts.ts';
+} from '#daemons/api.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import type { Restarts } from '../restarts/restarts.ts';
 
 /** Longer than a daemon that was just started takes to find what it needs. */
 const outdatedMsMax: Ms = 10_000;

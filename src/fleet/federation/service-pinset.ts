@@ -4,9 +4,9 @@
  * An incomplete list replaces nothing.
  */
 import { DatabaseSync } from 'node:sqlite';
-import { type ClusterAllocation, eachAllocation } from '../../daemons/cluster/rest.ts';
-import type { DaemonClient } from '../../daemons/daemon-client.ts';
-import { adoptableCidOf } from '../../replication/adoption/their-pins.ts';
+import { type ClusterAllocation, eachAllocation } from '#daemons/cluster/rest.ts';
+import type { DaemonClient } from '#daemons/daemon-client.ts';
+import { adoptableCidOf } from '#replication/adoption/their-pins.ts';
 import { isPlaceholder } from './reallocate.ts';
 
 const placeholdersMax = 64;

@@ -8,14 +8,16 @@
  * missing-pins.ts decides about the pins that they had and now lack.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { present } from '../../base/assert.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { type SharedPin, writeRow } from '../../catalog/cluster-pins.ts';
-import type { Copies } from '../../catalog/pin-request.ts';
-import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { isMoving, isOurs, markName } from '../../daemons/cluster/rest.ts';
-import { batchCommandsOf, rowOf } from '../../replication/adoption/intake.ts';
+import { present } from '#base/assert.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import { type SharedPin, writeRow } from '#cluster/catalog/fleet/cluster-pins.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Copies } from '#cluster/catalog/pins/pin-request.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { isMoving, isOurs, markName } from '#daemons/cluster/rest.ts';
+import { batchCommandsOf, rowOf } from '#replication/adoption/intake.ts';
 import {
   entryVersionAfter,
   hasLatestEntry,
@@ -23,7 +25,7 @@ import {
   rowAfterRemoval,
   spellingsOf,
   wasShared,
-} from '../../replication/adoption/removal-rules.ts';
+} from '#replication/adoption/removal-rules.ts';
 import {
   digestsOf,
   everywhere,
@@ -33,9 +35,7 @@ import {
   type TheirPin,
   withPolicy,
   writtenAtMsOf,
-} from '../../replication/adoption/their-pins.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import type { EmitEvent } from '../../wire/event.ts';
+} from '#replication/adoption/their-pins.ts';
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorChanges, MirrorTarget } from './mirror-changes.ts';
 import { isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';

@@ -4,8 +4,8 @@
  * database, and witness.ts condenses it into a mark that outlasts the agent.
  */
 import { DatabaseSync } from 'node:sqlite';
-import type { Ms } from '../../base/brand.ts';
-import { type TheirPin, writtenAtMsOf } from '../../replication/adoption/their-pins.ts';
+import type { Ms } from '#base/brand.ts';
+import { type TheirPin, writtenAtMsOf } from '#replication/adoption/their-pins.ts';
 
 /** How long an entry is remembered after the last list that had it. */
 const keptMs: Ms = 86_400_000;

@@ -2,16 +2,16 @@
  * Runs the witness (witness.ts) of a member's ipfs-cluster-service, and connects it with the leader
  * and with the mirror.
  */
-import { present } from '../../base/assert.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { allocation, eachAllocation } from '../../daemons/cluster/rest.ts';
-import { createServiceProcess } from '../../daemons/cluster/service-process.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { present } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { allocation, eachAllocation } from '#daemons/cluster/rest.ts';
+import { createServiceProcess } from '#daemons/cluster/service-process.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import { openMarkFile } from './mark-file.ts';
 import { createPeerPinsets, type PeerPinsetsDeps } from './peer-pinsets.ts';
 import { createSightings } from './sightings.ts';

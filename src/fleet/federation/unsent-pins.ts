@@ -2,7 +2,7 @@
  * Counts the pins that ipfs-cluster has never had, as far as the mirror's scan has seen them. The
  * sizes of the two pinsets can't tell that, because entries without a pin here hide as many.
  */
-import type { CidText } from '../../base/brand.ts';
+import type { CidText } from '#base/brand.ts';
 
 const countedMax = 100_000;
 

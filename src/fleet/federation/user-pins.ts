@@ -5,10 +5,10 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import type { Ms } from '../../base/brand.ts';
-import type { KuboChange } from '../../daemons/cluster/kubo-changes.ts';
-import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
-import type { PinNote, UserPinFile } from '../../daemons/kubo/user-pin-file.ts';
+import type { Ms } from '#base/brand.ts';
+import type { KuboChange } from '#daemons/cluster/kubo-changes.ts';
+import type { KuboPin } from '#daemons/kubo/kubo-pins.ts';
+import type { PinNote, UserPinFile } from '#daemons/kubo/user-pin-file.ts';
 import { createLeftPins, type LeftPinSources } from './left-pins.ts';
 
 /** The local catalog and pinset may lag this long after a start, so no note is dropped. */

@@ -3,20 +3,20 @@
  * has listed. A pass compares the rows that are newer than the node's mark with the service, and
  * moves the mark. So a resting pinset costs no request, and the evidence outlasts the agent.
  */
-import type { CidText, LogIndex } from '../../base/brand.ts';
-import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import { pageLimitMax } from '../../catalog/query.ts';
-import type { ClusterAllocation } from '../../daemons/cluster/rest.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { PinsetHasAnswer, RecordedPin } from '#base/wire/fleet/federation-message.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import { pageLimitMax } from '#cluster/catalog/query.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import type { ClusterAllocation } from '#daemons/cluster/rest.ts';
 import {
   covers,
   type ListedMark,
   markOf,
   needsEvidence,
   recordedPinOf,
-} from '../../replication/adoption/removal-rules.ts';
-import type { CatalogQuery } from '../../store/api.ts';
-import { pagesOf } from '../../system/pages.ts';
-import type { PinsetHasAnswer, RecordedPin } from '../../wire/federation-message.ts';
+} from '#replication/adoption/removal-rules.ts';
 import type { MarkFile } from './mark-file.ts';
 import type { Sightings } from './sightings.ts';
 

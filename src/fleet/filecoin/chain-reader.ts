@@ -1,8 +1,8 @@
 /** Reads from a Filecoin node what its agent gossips about the chain. */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { type LotusRpc, resultOf } from '../../daemons/lotus/lotus-rpc.ts';
-import { type ChainReport, chainUpgradesMax } from '../../wire/chain-report.ts';
+import { type ChainReport, chainUpgradesMax } from '#base/wire/fleet/chain-report.ts';
+import { type LotusRpc, resultOf } from '#daemons/lotus/lotus-rpc.ts';
 import { markHeights } from './rules/comparison.ts';
 
 const tipsetSchema = z.object({

@@ -1,13 +1,13 @@
 /** Keeps this node's chain report current, connects its Lotus, and heals it when it is stuck. */
-import type { Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { Daemon, DaemonView } from '../../daemons/api.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import { unavailable } from '../../daemons/lotus/lotus-probe.ts';
-import { createLotusRpc, type LotusRpc } from '../../daemons/lotus/lotus-rpc.ts';
-import { isRenewing } from '../../daemons/readiness.ts';
-import type { ChainReport } from '../../wire/chain-report.ts';
-import type { Restarts } from '../restarts.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import type { ChainReport } from '#base/wire/fleet/chain-report.ts';
+import type { Daemon, DaemonView } from '#daemons/api.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import { unavailable } from '#daemons/lotus/lotus-probe.ts';
+import { createLotusRpc, type LotusRpc } from '#daemons/lotus/lotus-rpc.ts';
+import { isRenewing } from '#daemons/readiness.ts';
+import type { Restarts } from '../restarts/restarts.ts';
 import { readGenesis, readMarks, readPeerIds, readUpgrades } from './chain-reader.ts';
 import { changeLinks, readAddresses } from './peering.ts';
 import type { RollCall } from './roll-call.ts';

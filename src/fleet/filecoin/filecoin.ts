@@ -1,14 +1,14 @@
 /** Makes this machine's Filecoin node a part of the fleet: compared, connected and renewable. */
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { chainProblem, type Problem, type Renewal } from '../../daemons/api.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import { blocksPath } from '../../daemons/lotus/chain-store.ts';
-import { diskSpaceOf } from '../../system/disk-space.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { ChainReport } from '../../wire/chain-report.ts';
-import type { EmitEvent } from '../../wire/event.ts';
-import { chainStateText } from '../../wording/chain-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { diskSpaceOf } from '#base/system/disk-space.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import type { EmitEvent } from '#base/wire/event.ts';
+import type { ChainReport } from '#base/wire/fleet/chain-report.ts';
+import { chainStateText } from '#base/wording/chain-text.ts';
+import { chainProblem, type Problem, type Renewal } from '#daemons/api.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { blocksPath } from '#daemons/lotus/chain-store.ts';
 import { createChainWatch } from './chain-watch.ts';
 import { type MembersDeps, startChainMembers } from './members.ts';
 import { createRenewals, type Renewals } from './renewal.ts';

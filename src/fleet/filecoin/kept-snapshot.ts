@@ -5,10 +5,10 @@
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import { syncPath, writeDurably } from '../../system/durable-file.ts';
-import { checkedJson, readStoredJson } from '../../system/stored-file.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { syncPath, writeDurably } from '#base/system/durable-file.ts';
+import { checkedJson, readStoredJson } from '#base/system/stored-file.ts';
 import type { RenewalPlan } from './rules/renewal-plan.ts';
 import type { SnapshotCopy } from './rules/snapshot-copy.ts';
 

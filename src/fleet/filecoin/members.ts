@@ -1,16 +1,16 @@
 /** The other members' Filecoin nodes: their reports, and whether they serve. */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { NodeContent } from '../../content/api.ts';
-import type { Daemon } from '../../daemons/api.ts';
-import { isServing } from '../../daemons/readiness.ts';
-import type { HealthWatch } from '../../health/api.ts';
-import { recordLastsMs } from '../../health/rules/publish-schedule.ts';
-import type { Node } from '../../node/node.ts';
-import { noFacts, type Service } from '../../prediction/facts.ts';
-import { outcomeOf } from '../../prediction/outcome.ts';
-import { encode } from '../../wire/cbor.ts';
-import { type ChainReport, chainServesSchema } from '../../wire/chain-report.ts';
-import { decodeNodeMessage } from '../../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
+import { type ChainReport, chainServesSchema } from '#base/wire/fleet/chain-report.ts';
+import type { HealthWatch } from '#cluster/health/api.ts';
+import { recordLastsMs } from '#cluster/health/rules/publish-schedule.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { noFacts, type Service } from '#cluster/prediction/facts.ts';
+import { outcomeOf } from '#cluster/prediction/outcome.ts';
+import type { NodeContent } from '#content/api.ts';
+import type { Daemon } from '#daemons/api.ts';
+import { isServing } from '#daemons/readiness.ts';
 
 const askMsMax: Ms = 10_000;
 

@@ -1,8 +1,8 @@
 /** Connects a managed Lotus to those of the other members. */
 import { z } from 'zod';
-import { isOnThisMachine } from '../../daemons/kubo/kubo-network.ts';
-import { type LotusRpc, resultOf } from '../../daemons/lotus/lotus-rpc.ts';
-import { chainAddressCharactersMax, chainAddressesMax } from '../../wire/chain-report.ts';
+import { chainAddressCharactersMax, chainAddressesMax } from '#base/wire/fleet/chain-report.ts';
+import { isOnThisMachine } from '#daemons/kubo/kubo-network.ts';
+import { type LotusRpc, resultOf } from '#daemons/lotus/lotus-rpc.ts';
 import type { LinkPlan } from './rules/links.ts';
 
 const listenSchema = z.object({ ID: z.string(), Addrs: z.array(z.string()).nullable() });

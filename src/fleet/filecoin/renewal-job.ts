@@ -1,6 +1,6 @@
 /** What the two halves of a renewal share: getting a snapshot, and switching to it. */
-import type { Daemon, Renewal } from '../../daemons/api.ts';
-import type { Restarts } from '../restarts.ts';
+import type { Daemon, Renewal } from '#daemons/api.ts';
+import type { Restarts } from '../restarts/restarts.ts';
 import type { ChainWatch } from './chain-watch.ts';
 import type { ChainMember, ChainMembers } from './members.ts';
 import { commonGenesis } from './rules/comparison.ts';

@@ -1,8 +1,8 @@
 /** What a renewal asks a Filecoin node. */
 import { z } from 'zod';
-import type { Daemon } from '../../daemons/api.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import { createLotusRpc, type LotusRpc, resultOf } from '../../daemons/lotus/lotus-rpc.ts';
+import type { Daemon } from '#daemons/api.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import { createLotusRpc, type LotusRpc, resultOf } from '#daemons/lotus/lotus-rpc.ts';
 import type { F3Facts } from './rules/switch-steps.ts';
 
 const tipsetSchema = z.object({ Cids: z.array(z.object({ '/': z.string().max(128) })).max(64) });

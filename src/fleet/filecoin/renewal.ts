@@ -1,22 +1,18 @@
 /** Takes the orders to renew this node's chain store, runs one at a time, and reports on it. */
 import { hash } from 'node:crypto';
 import { realpath } from 'node:fs/promises';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { sizeOf } from '../../base/words.ts';
-import type { DaemonView, Renewal } from '../../daemons/api.ts';
-import {
-  checkReplaceable,
-  readRenewalNote,
-  returnToOldStore,
-} from '../../daemons/lotus/chain-store.ts';
-import { programOf } from '../../daemons/lotus/launch.ts';
-import { programsIn } from '../../daemons/lotus/node-folder.ts';
-import { isServing } from '../../daemons/readiness.ts';
-import { atMost } from '../../system/deadline.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
-import { createMutex } from '../../system/mutex.ts';
-import type { RenewalOrder } from '../../wire/daemon-message.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { atMost } from '#base/system/deadline.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import type { RenewalOrder } from '#base/wire/fleet/daemon-message.ts';
+import { sizeOf } from '#base/words.ts';
+import type { DaemonView, Renewal } from '#daemons/api.ts';
+import { checkReplaceable, readRenewalNote, returnToOldStore } from '#daemons/lotus/chain-store.ts';
+import { programOf } from '#daemons/lotus/launch.ts';
+import { programsIn } from '#daemons/lotus/node-folder.ts';
+import { isServing } from '#daemons/readiness.ts';
 import {
   downloadPath,
   forgetSnapshot,

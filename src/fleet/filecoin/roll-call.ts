@@ -1,6 +1,6 @@
 /** Which Filecoin nodes belong to the fleet, and whether a new agent has heard of them all. */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { ChainReport } from '../../wire/chain-report.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import type { ChainReport } from '#base/wire/fleet/chain-report.ts';
 import type { MembersDeps } from './members.ts';
 
 /** A member that is down never reports, and must not keep this node out of the balancer. */

@@ -1,16 +1,16 @@
 /** Answers the members that renew their chain store: with a file, an export, or a tipset. */
 import { freemem } from 'node:os';
-import { AgentError } from '../../base/error.ts';
-import { storeBytesOf } from '../../daemons/lotus/chain-store.ts';
-import { isServing } from '../../daemons/readiness.ts';
-import { memoryLimitOf } from '../../system/cgroup.ts';
-import { encode } from '../../wire/cbor.ts';
-import { decodeNodeMessage } from '../../wire/node-message.ts';
+import { AgentError } from '#base/error.ts';
+import { memoryLimitOf } from '#base/system/cgroup.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
 import {
   blocksWantedSchema,
   type SnapshotOffer,
   snapshotNameSchema,
-} from '../../wire/snapshot-message.ts';
+} from '#base/wire/fleet/snapshot-message.ts';
+import { storeBytesOf } from '#daemons/lotus/chain-store.ts';
+import { isServing } from '#daemons/readiness.ts';
 import { pathOf, readSnapshotNote, sizeOfFile } from './kept-snapshot.ts';
 import type { MembersDeps } from './members.ts';
 import type { Renewals } from './renewal.ts';

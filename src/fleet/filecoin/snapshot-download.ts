@@ -4,11 +4,11 @@
  * another try may work.
  */
 import { open } from 'node:fs/promises';
-import { AgentError, errorText, systemCode } from '../../base/error.ts';
-import { swept } from '../../system/buffer-sweeper.ts';
-import { peek } from '../../system/byte-streams.ts';
-import type { HttpClient, HttpResponse } from '../../system/http-client.ts';
-import { snapshotVersion } from '../../wire/snapshot-message.ts';
+import { AgentError, errorText, systemCode } from '#base/error.ts';
+import { swept } from '#base/system/buffer-sweeper.ts';
+import { peek } from '#base/system/byte-streams.ts';
+import type { HttpClient, HttpResponse } from '#base/system/http-client.ts';
+import { snapshotVersion } from '#base/wire/fleet/snapshot-message.ts';
 import type { Opened } from './rules/fetch-steps.ts';
 
 const redirectsMax = 10;

@@ -1,16 +1,16 @@
 /** Asks the other members for snapshots, and for the blocks that show a snapshot's branch. */
 import { stat } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { encode } from '../../wire/cbor.ts';
-import { chainExportSchema } from '../../wire/chain-report.ts';
-import { decodeNodeMessage } from '../../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
+import { chainExportSchema } from '#base/wire/fleet/chain-report.ts';
 import {
   blocksAtSchema,
   type SnapshotOffer,
   snapshotOfferSchema,
-} from '../../wire/snapshot-message.ts';
+} from '#base/wire/fleet/snapshot-message.ts';
 import type { ChainMember, ChainMembers, MembersDeps } from './members.ts';
 import type { MemberOffer } from './rules/fetch-steps.ts';
 import type { OnAmount } from './snapshot-work.ts';

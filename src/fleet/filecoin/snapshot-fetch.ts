@@ -1,10 +1,10 @@
 /** Carries out the steps of rules/fetch-steps.ts, which get a snapshot and check it. */
 import { mkdir, stat } from 'node:fs/promises';
-import { present } from '../../base/assert.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { blocksPath, storeBytesOf } from '../../daemons/lotus/chain-store.ts';
-import { pause } from '../../system/deadline.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
+import { present } from '#base/assert.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
+import { blocksPath, storeBytesOf } from '#daemons/lotus/chain-store.ts';
 import {
   deleteDownload,
   downloadPath,

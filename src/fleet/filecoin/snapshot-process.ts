@@ -1,11 +1,11 @@
 /** The child process that downloads and verifies a snapshot, which keeps a core busy for long. */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { present } from '../../base/assert.ts';
-import { type SnapshotFacts, verifySnapshot } from '../../content/formats/chain-snapshot.ts';
-import { swept } from '../../system/buffer-sweeper.ts';
-import { serveParent } from '../../system/child-server.ts';
-import { createHttpClient, type HttpClient } from '../../system/http-client.ts';
+import { present } from '#base/assert.ts';
+import { swept } from '#base/system/buffer-sweeper.ts';
+import { serveParent } from '#base/system/child-server.ts';
+import { createHttpClient, type HttpClient } from '#base/system/http-client.ts';
+import { type SnapshotFacts, verifySnapshot } from '#content/ipld/chain-snapshot.ts';
 import type { Opened } from './rules/fetch-steps.ts';
 import {
   beginDownload,

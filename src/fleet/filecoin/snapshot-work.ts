@@ -1,8 +1,8 @@
 /** Runs the downloads and verifications of a renewal in a child process, and follows them. */
-import type { Ms } from '../../base/brand.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import { type ChildService, createChildService } from '../../system/child-service.ts';
-import { atMost } from '../../system/deadline.ts';
+import type { Ms } from '#base/brand.ts';
+import { type ChildService, createChildService } from '#base/system/child-service.ts';
+import { atMost } from '#base/system/deadline.ts';
+import { workerFile } from '#base/worker-file.ts';
 import type { Amount, SnapshotFunctions } from './snapshot-process.ts';
 
 const pollMs: Ms = 500;

@@ -1,7 +1,9 @@
 /** Carries out the steps of rules/switch-steps.ts, in this node's turn among the members. */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { heightText } from '#base/wording/chain-text.ts';
+import { daemonCauseText } from '#base/wording/daemon-text.ts';
 import {
   beginReplacing,
   keepNewStore,
@@ -9,10 +11,8 @@ import {
   type RenewalNote,
   readRenewalNote,
   returnToOldStore,
-} from '../../daemons/lotus/chain-store.ts';
-import { isServing } from '../../daemons/readiness.ts';
-import { heightText } from '../../wording/chain-text.ts';
-import { daemonCauseText } from '../../wording/daemon-text.ts';
+} from '#daemons/lotus/chain-store.ts';
+import { isServing } from '#daemons/readiness.ts';
 import { epochMsOf } from './chain-watch.ts';
 import { forgetSnapshot, readSnapshotNote, writeSnapshotNote } from './kept-snapshot.ts';
 import type { RenewalJob } from './renewal-job.ts';

@@ -6,17 +6,21 @@
  * mode and no name. It is touched only while a pin of ours protects the copy, or none is wanted.
  */
 import { CID } from 'multiformats/cid';
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { formsOf, pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
-import { addPin, findKuboPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { pagesOf } from '../../system/pages.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { adoptionProgress, adoptionState, type Progress } from '../../wire/adoption-rows.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import {
+  adoptionProgress,
+  adoptionState,
+  type Progress,
+} from '#base/wire/replication/adoption-rows.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { type DaemonClient, withClient } from '#daemons/daemon-client.ts';
+import { formsOf, pinNamePrefix } from '#daemons/kubo/agent-pins.ts';
+import { addPin, findKuboPin, removePin } from '#daemons/kubo/kubo-pins.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import { listeningAt } from './state.ts';
 
 const roundMs: Ms = 3000;

@@ -4,22 +4,22 @@
  * of our own changes or removals. `adopt` and the engine ipfs-cluster both use it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { present } from '../../base/assert.ts';
-import type { LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
+import { present } from '#base/assert.ts';
+import type { LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
+import type { Command, SimpleCommand } from '#base/wire/cluster/command.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import {
   type ClusterPinRow,
   type SharedPin,
   sharedFields,
   writeRow,
-} from '../../catalog/cluster-pins.ts';
-import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
-import { withDateOf } from '../../catalog/pin-date.ts';
-import { type Copies, type PinPolicy, pinPut } from '../../catalog/pin-request.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
-import type { Command, SimpleCommand } from '../../wire/command.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
+} from '#cluster/catalog/fleet/cluster-pins.ts';
+import { givenLabel, withGiven } from '#cluster/catalog/pins/given-cid.ts';
+import { withDateOf } from '#cluster/catalog/pins/pin-date.ts';
+import { type Copies, type PinPolicy, pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { isMoving, isOurs } from '#daemons/cluster/rest.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
 import {
   entryVersionAfter,

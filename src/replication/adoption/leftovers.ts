@@ -2,16 +2,20 @@
  * Lists the pins in a member's kubo that no agent made. After an adoption they are the user's, or
  * ipfs-cluster has left them behind, and only the operator can tell which.
  */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { withClient } from '../../daemons/daemon-client.ts';
-import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
-import { eachPin } from '../../daemons/kubo/kubo-pins.ts';
-import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { Node } from '../../node/node.ts';
-import { type Leftovers, leftoversMax, leftoversSchema } from '../../wire/adoption-rows.ts';
-import { encode as encodeCbor } from '../../wire/cbor.ts';
-import { decodeNodeMessage } from '../../wire/node-message.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode as encodeCbor } from '#base/wire/encoding/cbor.ts';
+import {
+  type Leftovers,
+  leftoversMax,
+  leftoversSchema,
+} from '#base/wire/replication/adoption-rows.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { withClient } from '#daemons/daemon-client.ts';
+import { isAgentsPin } from '#daemons/kubo/agent-pins.ts';
+import { eachPin } from '#daemons/kubo/kubo-pins.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
 import { heldCidOf } from './their-pins.ts';
 
 const request = 'kubo-leftovers';

@@ -2,8 +2,8 @@
  * Converts between ipfs-cluster's metadata and our labels, whose values are shorter. A long value
  * continues in the labels `KEY+1`, `KEY+2` and so on.
  */
-import { givenLabel } from '../../catalog/given-cid.ts';
-import { dateLabel } from '../../catalog/pin-date.ts';
+import { givenLabel } from '#cluster/catalog/pins/given-cid.ts';
+import { dateLabel } from '#cluster/catalog/pins/pin-date.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

@@ -5,18 +5,18 @@
  * did not. A service forgets unpins too, so the row of a removed pin tells which of its entries are
  * void. The functions are pure.
  */
-import { present } from '../../base/assert.ts';
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { present } from '#base/assert.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { RecordedPin } from '#base/wire/fleet/federation-message.ts';
 import {
   type ClusterPinRow,
   type HeldReason,
   type SharedPin,
   writeRow,
-} from '../../catalog/cluster-pins.ts';
-import { givenLabel } from '../../catalog/given-cid.ts';
-import { isOurs, markName } from '../../daemons/cluster/rest.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import type { RecordedPin } from '../../wire/federation-message.ts';
+} from '#cluster/catalog/fleet/cluster-pins.ts';
+import { givenLabel } from '#cluster/catalog/pins/given-cid.ts';
+import { isOurs, markName } from '#daemons/cluster/rest.ts';
 import { type TheirPin, writtenAtMsOf } from './their-pins.ts';
 
 /** How far the clock of an ipfs-cluster peer may differ from the leader's. */

@@ -1,6 +1,6 @@
 /** Finds out whether a peer of the ipfs-cluster that is being adopted still runs. */
 import { connect } from 'node:net';
-import type { TheirPeer } from '../../wire/adoption-rows.ts';
+import type { TheirPeer } from '#base/wire/replication/adoption-rows.ts';
 
 const dialMsMax = 2000;
 

@@ -1,14 +1,14 @@
 /** Converts between the pins of ipfs-cluster and ours. */
 import { hash } from 'node:crypto';
 import { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { ClusterPinRow, Digests } from '../../catalog/cluster-pins.ts';
-import { givenLabel } from '../../catalog/given-cid.ts';
-import { dateLabel } from '../../catalog/pin-date.ts';
-import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
-import { cidText, pinnableCid, rawCode, wantedCid } from '../../content/formats/cid-text.ts';
-import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { copiesMax } from '#base/wire/files/pin-fields.ts';
+import type { ClusterPinRow, Digests } from '#cluster/catalog/fleet/cluster-pins.ts';
+import { givenLabel } from '#cluster/catalog/pins/given-cid.ts';
+import { dateLabel } from '#cluster/catalog/pins/pin-date.ts';
+import { type Copies, copiesOf, type PinPolicy } from '#cluster/catalog/pins/pin-request.ts';
+import { cidText, pinnableCid, rawCode, wantedCid } from '#content/ipld/cid-text.ts';
+import { type ClusterAllocation, isOurs, markName } from '#daemons/cluster/rest.ts';
 import { labelsOf, metadataIn, piecesOf } from './metadata-labels.ts';
 
 export type TheirPin = ClusterAllocation;

@@ -3,10 +3,10 @@
  * their outcomes back. It decides nothing. If a step throws, an invariant is broken and the process
  * ends, so that the node's lease expires and no copy is deleted on a wrong belief.
  */
-import type { Clock } from '../../base/clock.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { createAlarm } from '../../system/alarm.ts';
-import { type LoopEntry, registerLoop } from '../../system/loop-registry.ts';
+import type { Clock } from '#base/clock.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { createAlarm } from '#base/system/alarm.ts';
+import { type LoopEntry, registerLoop } from '#base/system/loop-registry.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type {
   ArgsOf,

@@ -2,16 +2,16 @@
 
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../../base/error.ts';
-import { createPrng } from '../../base/prng.ts';
-import { isVoteless } from '../../consensus/voter-liveness.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import type { CatalogQuery } from '../../store/api.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
-import type { Answer } from '../../wire/answers/answer.ts';
-import type { Report } from '../../wire/node-message.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { readStoredJson } from '#base/system/stored-file.ts';
+import type { Answer } from '#base/wire/answers/answer.ts';
+import type { Report } from '#base/wire/cluster/node-message.ts';
+import { isVoteless } from '#cluster/consensus/voter-liveness.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import type { ContentEngine } from '#content/api.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import {
   type HolderCalls,

@@ -4,11 +4,11 @@
  */
 
 import { randomBytes, randomInt } from 'node:crypto';
-import type { Ms, Term } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { createPrng } from '../../base/prng.ts';
-import { createClusterClock } from '../../node/replica/cluster-clock.ts';
-import type { CatalogQuery } from '../../store/api.ts';
+import type { Ms, Term } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import type { CatalogQuery } from '#cluster/log/api.ts';
+import { createClusterClock } from '#cluster/replica/cluster-clock.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';

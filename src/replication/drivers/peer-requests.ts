@@ -3,10 +3,9 @@
  * this node itself skips the mesh.
  */
 
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import { within } from '../../system/deadline.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { within } from '#base/system/deadline.ts';
 import {
   type Copies,
   type CopiesAnswer,
@@ -28,7 +27,8 @@ import {
   survivorsSchema,
   type TakersAnswer,
   takersAnswerSchema,
-} from '../../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { ContentEngine } from '#content/api.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import { createHoldings } from '../holdings.ts';
 import type { Orders } from '../orders.ts';

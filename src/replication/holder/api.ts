@@ -1,9 +1,8 @@
 /** The interface of the holder: the step machine that keeps a node's store as the catalog wants. */
 import { z } from 'zod';
-import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
-import type { CommandOf } from '../../wire/command.ts';
-import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
+import type { CidText, EpochId, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
+import type { CommandOf } from '#base/wire/cluster/command.ts';
 import type {
   CopySize,
   CopyStatus,
@@ -11,8 +10,9 @@ import type {
   OrderResult,
   Report,
   ReportAnswer,
-} from '../../wire/node-message.ts';
-import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { EndUpload, Prepare } from '#base/wire/files/edit-protocol.ts';
+import type { UpkeepAnswers } from '#base/wire/replication/upkeep-message.ts';
 import type { Machine } from '../machine/api.ts';
 import type { Applied, CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';

@@ -13,11 +13,12 @@
  * pin of the same content: after a partition this node may hold the last copy of something that was
  * removed and pinned again. So the catalog catches up first.
  *
- * A running backup postpones the drop of a copy that it may have to read (catalog/backup-holds.ts).
+ * A running backup postpones the drop of a copy that it may have to read
+ * (cluster/catalog/pins/backup-holds.ts).
  */
-import { assert } from '../../base/assert.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { assert } from '#base/assert.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { mayDrop, type PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { summarized } from '../machine/event-groups.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';

@@ -2,8 +2,8 @@
  * The copies on this node that differ from its allocations: incomplete ones, and complete ones that
  * are not allocated here. The node reports these instead of everything that it holds.
  */
-import type { CidText } from '../../base/brand.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import type { CidText } from '#base/brand.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
 import { createSharedErrors } from '../machine/shared-errors.ts';
 
 export interface Exceptions {

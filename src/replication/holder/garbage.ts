@@ -6,9 +6,9 @@
  * A part of removed content may be a pin of its own that is still being copied from here. It is
  * pinned first, and then held like any other copy that has not been released.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { mayDrop } from '../../catalog/query-pins.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { mayDrop } from '#cluster/catalog/pins/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Collected, HolderContext } from './api.ts';

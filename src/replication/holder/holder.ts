@@ -2,10 +2,10 @@
  * The holder: a node's duties towards its own copies, as a step machine. This file wires its parts,
  * and decides what the node may say about the copies that it does not list.
  */
-import { unreachable } from '../../base/assert.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { HolderState, Unvouched } from '../../wire/node-message.ts';
+import { unreachable } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { HolderState, Unvouched } from '#base/wire/cluster/node-message.ts';
 import { catalogQueryOf } from '../machine/catalog-calls.ts';
 import { createRuntime, immediately } from '../machine/runtime.ts';
 import type {

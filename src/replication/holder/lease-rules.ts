@@ -1,8 +1,8 @@
 /** The rules that compare the leases of one name (leases.ts). */
-import type { CidText, LogIndex } from '../../base/brand.ts';
-import { type NameState, originOf, successorOf } from '../../catalog/name-lineage.ts';
-import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import { type NameState, originOf, successorOf } from '#cluster/catalog/names/name-lineage.ts';
+import type { LeasedName, LeasedPin } from '#cluster/catalog/names/query-edits.ts';
 import { indexOf, kept, type Lease, type Retention } from './lease.ts';
 
 /** What one read of the catalog and the store has shown of a lease. */
@@ -13,7 +13,7 @@ export interface Observation {
   readonly copy: CopyStatus | undefined;
 }
 
-/** This node lacks the successor of a state (catalog/name-lineage.ts). */
+/** This node lacks the successor of a state (cluster/catalog/names/name-lineage.ts). */
 export interface Lag {
   readonly name: string;
   /** The successor's version. */

@@ -2,8 +2,8 @@
  * One lease (leases.ts): its states, and the steps between them. The steps assert what may follow
  * what, because a wrong one deletes a copy.
  */
-import { assert } from '../../base/assert.ts';
-import type { LogIndex, Ms } from '../../base/brand.ts';
+import { assert } from '#base/assert.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
 
 interface Terms {
   /** The name whose later versions end the wait; null if several rely on the copy. */

@@ -9,21 +9,21 @@
  *
  * A copy may be dropped if one read of the catalog shows that its lease is closed and that it has
  * no pin. But a node keeps its last complete state of a name while it lacks the successor, because
- * that state may be all that is left. A move is no successor (catalog/name-lineage.ts). If the node
- * will not catch up, it offers the state to the leader, who releases it once others have the
- * successor (leader/last-states.ts).
+ * that state may be all that is left. A move is no successor
+ * (cluster/catalog/names/name-lineage.ts). If the node will not catch up, it offers the state to
+ * the leader, who releases it once others have the successor (leader/last-states.ts).
  */
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { LeasedName } from '../../catalog/query-edits.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
 import {
   type CopyStatus,
   type LastState,
   lastStatesMax,
   type NameLag,
-} from '../../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { EndUpload, Prepare } from '#base/wire/files/edit-protocol.ts';
+import type { LeasedName } from '#cluster/catalog/names/query-edits.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';

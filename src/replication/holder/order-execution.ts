@@ -1,7 +1,7 @@
 /** Executes the leader's orders. They are only hints and questions: none deletes anything. */
-import type { CidText } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Order, OrderResult } from '../../wire/node-message.ts';
+import type { CidText } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { Order, OrderResult } from '#base/wire/cluster/node-message.ts';
 import { attempt, type Procedure, type Runtime } from '../machine/runtime.ts';
 import type { HolderCalls } from './api.ts';
 import type { Drops } from './drops.ts';

@@ -8,12 +8,12 @@
  * scan is fast after a start, after an outage of the store, and when a copy has vanished.
  */
 
-import { assert, present } from '../../base/assert.ts';
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { clipped } from '../../base/words.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import { assert, present } from '#base/assert.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import { clipped } from '#base/words.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { createChangeCursor } from '../machine/pin-changes.ts';
 import { createRounds } from '../machine/rounds.ts';
 import type { Procedure } from '../machine/runtime.ts';

@@ -5,15 +5,15 @@
  *
  * A report lists only the exceptions.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
 import type {
   CopyStatus,
   HolderState,
   Report,
   ReportAnswer,
   Unvouched,
-} from '../../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
 import { firstReportMs, reportPeriodMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';

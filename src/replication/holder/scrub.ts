@@ -7,10 +7,10 @@
  * damage soon afterwards starts an urgent pass, which reads all copies at full speed. The node then
  * vouches only for those that the pass has read. If it finds more, another sample follows it.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { ErrorCode } from '../../base/error.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
-import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import type { ErrorCode } from '#base/error.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { UpkeepAnswers } from '#base/wire/replication/upkeep-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext, HolderMachine, PassName, ScrubState } from './api.ts';
 import type { StoreWatch } from './store-watch.ts';

@@ -3,8 +3,8 @@
  * and while the question for its usage fails or stays unanswered. Reports go on meanwhile, so that
  * the leader learns the cause.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { Report } from '../../wire/node-message.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Report } from '#base/wire/cluster/node-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
 

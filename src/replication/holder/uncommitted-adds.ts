@@ -3,8 +3,8 @@
  * content may have been removed or released earlier, and that must not delete the new copy, which
  * may be the only one. If an add's outcome is unknown, its copy is protected until the pin is seen.
  */
-import { assert, present } from '../../base/assert.ts';
-import type { CidText, LogIndex } from '../../base/brand.ts';
+import { assert, present } from '#base/assert.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
 import type { AddEnd } from './api.ts';
 
 export interface AddedCopies {

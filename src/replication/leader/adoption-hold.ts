@@ -1,7 +1,7 @@
 /** Finds out whether pins that came from an ipfs-cluster keep the rebalancer waiting. */
-import type { PeerId } from '../../base/brand.ts';
-import { adoptionProgress, adoptionState, takeOver } from '../../wire/adoption-rows.ts';
-import { monitoringRowOf, monitoringRowSchemas } from '../../wire/monitoring-rows.ts';
+import type { PeerId } from '#base/brand.ts';
+import { monitoringRowOf, monitoringRowSchemas } from '#base/wire/fleet/monitoring-rows.ts';
+import { adoptionProgress, adoptionState, takeOver } from '#base/wire/replication/adoption-rows.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
 

@@ -2,12 +2,10 @@
  * The interface of the leader: the step machine that decides where copies go. One machine serves
  * one term of leadership, and is thrown away with all that it has observed when the term ends.
  */
-import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
-import type { Copies } from '../../prediction/objections.ts';
-import type { Command, CommandResult } from '../../wire/command.ts';
-import type { StandInsAnswer, StandInsWanted } from '../../wire/edit-protocol.ts';
-import type { Certificate } from '../../wire/member.ts';
+import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
+import type { Command, CommandResult } from '#base/wire/cluster/command.ts';
+import type { Certificate } from '#base/wire/cluster/member.ts';
 import type {
   CopiesAnswer,
   CopyStatus,
@@ -20,7 +18,9 @@ import type {
   Survivors,
   SurvivorsAnswer,
   TakersAnswer,
-} from '../../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { StandInsAnswer, StandInsWanted } from '#base/wire/files/edit-protocol.ts';
+import type { Copies } from '#cluster/prediction/objections.ts';
 import type { Machine } from '../machine/api.ts';
 import type { Applied, CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';

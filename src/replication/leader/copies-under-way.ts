@@ -2,7 +2,7 @@
  * Tracks the repairs and moves that have begun and not ended, from the pins that the rounds
  * examine. Rebalancing waits for the first, and limits the second.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
 import { isFailing } from '../plan/copy-state.ts';
 import { moveOf } from '../plan/moves.ts';
 import type { PinCopies } from '../plan/pin-copies.ts';

@@ -2,9 +2,9 @@
  * Finds the allocated copies that do not count, although their nodes do. Reports tell that for most
  * pins. The holders are asked about pins that are too new for a report, and about busy names.
  */
-import type { CidText, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { GapsAnswer } from '../../wire/node-message.ts';
+import type { CidText, PeerId } from '#base/brand.ts';
+import type { GapsAnswer } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { createPinChanges } from '../machine/pin-changes.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { copyStateOf, defaultStateOf, isVerified } from '../plan/copy-state.ts';

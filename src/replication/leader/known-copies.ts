@@ -2,9 +2,9 @@
  * Describes the copies of some pins for a listing. The leader keeps no details of resting copies,
  * so it asks their nodes. For a node that does not answer in time it relies on that node's reports.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopiesAnswer, CopyStatus } from '../../wire/node-message.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { CopiesAnswer, CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import {
   causeOf,

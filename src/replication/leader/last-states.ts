@@ -1,11 +1,12 @@
 /**
  * Releases the last state of a name on a node that will not get its successor. That state has no
  * pin any more, but it is all that is left of its edits if the successor's holders are lost. So it
- * goes only while `min` of them have re-hashed the successor (catalog/name-lineage.ts).
+ * goes only while `min` of them have re-hashed the successor
+ * (cluster/catalog/names/name-lineage.ts).
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { NameHead } from '../../catalog/query-name-heads.ts';
-import type { LastState } from '../../wire/node-message.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { LastState } from '#base/wire/cluster/node-message.ts';
+import type { NameHead } from '#cluster/catalog/names/query-name-heads.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';

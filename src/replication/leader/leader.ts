@@ -1,6 +1,6 @@
 /** The leader of one term, as a step machine. This file wires its parts and answers reports. */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { Summary, TakersAnswer } from '../../wire/node-message.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { Summary, TakersAnswer } from '#base/wire/cluster/node-message.ts';
 import { catalogQueryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';

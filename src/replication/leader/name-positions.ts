@@ -4,9 +4,9 @@
  * leader asks the holders. An answer stays true, since a holder gives a state up only for a later
  * one, or with the leader's consent (last-states.ts).
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { NameState } from '../../catalog/name-lineage.ts';
-import type { NameHead } from '../../catalog/query-name-heads.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { NameState } from '#cluster/catalog/names/name-lineage.ts';
+import type { NameHead } from '#cluster/catalog/names/query-name-heads.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { isCredibleClaim } from '../plan/copy-state.ts';
 import { isStoring } from '../plan/observed.ts';

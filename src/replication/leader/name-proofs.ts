@@ -2,7 +2,7 @@
  * Has holders re-hash one state of a name. The proof belongs to the name and the holder, and so
  * outlasts that state, unlike the proof of a pin (proofs.ts).
  */
-import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
 import type { Position } from './name-positions.ts';

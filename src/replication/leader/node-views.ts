@@ -4,8 +4,8 @@
  * this leadership, so a new leader never considers a node long gone. With frequent leader changes
  * no node ever would be, so after a minute the leader also uses the failure detector's downtime.
  */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { Tags } from '../../wire/pin-rule.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import type { Tags } from '#base/wire/files/pin-rule.ts';
 import { failedReports, reportPeriodMs, suspectReports } from '../machine/report-timing.ts';
 import type { Claim, NodeView } from '../plan/observed.ts';
 import type { LeaderView } from './api.ts';

@@ -5,9 +5,9 @@
  *
  * This file only records. What the records mean for a copy is decided in plan/copy-state.ts.
  */
-import { assert } from '../../base/assert.ts';
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { CopyStatus, Report } from '../../wire/node-message.ts';
+import { assert } from '#base/assert.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { CopyStatus, Report } from '#base/wire/cluster/node-message.ts';
 import { createSharedErrors } from '../machine/shared-errors.ts';
 import { isCredibleClaim } from '../plan/copy-state.ts';
 import type { Check, Claim, ListedCopy } from '../plan/observed.ts';

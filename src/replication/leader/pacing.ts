@@ -3,7 +3,7 @@
  * to fetch, so a burst or a repair waits in the catalog and not in memory. Content that was just
  * added waits a moment for its node's report, because that node should keep the first copy.
  */
-import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { PinCopies } from '../plan/pin-copies.ts';
 import type { LeaderContext } from './api.ts';
 

@@ -2,8 +2,8 @@
  * Commits the changes of a plan, many to a log entry, and records them as events. The right to act
  * is checked before every entry. Each change is a compare-and-set, so a stale plan changes nothing.
  */
-import type { CidText, LogIndex, PeerId } from '../../base/brand.ts';
-import type { Command } from '../../wire/command.ts';
+import type { CidText, LogIndex, PeerId } from '#base/brand.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
 import { summarized } from '../machine/event-groups.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Action, commandOf } from '../plan/action.ts';

@@ -3,8 +3,8 @@
  * that have expired, and the next page of a sweep. Pins in trouble are examined again periodically,
  * because time alone changes what they need. A resting pin is never examined.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { createPinChanges } from '../machine/pin-changes.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';

@@ -3,10 +3,10 @@
  * deleting another copy of the pin, and ends any doubt about it. A copy that fails is in doubt, and
  * its node fetches what it lacks.
  */
-import { assert } from '../../base/assert.ts';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { AgentError, ErrorCode } from '../../base/error.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import { assert } from '#base/assert.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { AgentError, ErrorCode } from '#base/error.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, isCredibleClaim } from '../plan/copy-state.ts';

@@ -6,11 +6,11 @@
  * from then on counts its own moves. It ends when the nodes change, and after ten minutes, because
  * adds and removals make that count drift.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { Level } from '../../catalog/query-movable.ts';
-import type { CidPage } from '../../catalog/query-placements.ts';
-import type { CopySize, Rebalance } from '../../wire/node-message.ts';
-import { isPackPin, pinKindOf } from '../../wire/pin-kind.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { CopySize, Rebalance } from '#base/wire/cluster/node-message.ts';
+import { isPackPin, pinKindOf } from '#base/wire/files/pin-kind.ts';
+import type { Level } from '#cluster/catalog/replication/query-movable.ts';
+import type { CidPage } from '#cluster/catalog/replication/query-placements.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
 import { holderCopiesOf, targetOf } from '../plan/name-copies.ts';

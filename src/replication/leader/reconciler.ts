@@ -3,14 +3,18 @@
  * may need something (plan-scope.ts), and executes the plan. A change that lets a node delete a
  * copy is held back until the copies that stay have been re-hashed in full.
  */
-import { present } from '../../base/assert.ts';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { expectedStateOf, type NodeStates, statesByPeer } from '../../catalog/placements.ts';
-import type { Predecessor } from '../../catalog/query-fleet.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { Survey } from '../../catalog/query-placements.ts';
-import { type Summary, unknownNodesMax } from '../../wire/node-message.ts';
-import { isPackPin, pinKindOf } from '../../wire/pin-kind.ts';
+import { present } from '#base/assert.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { type Summary, unknownNodesMax } from '#base/wire/cluster/node-message.ts';
+import { isPackPin, pinKindOf } from '#base/wire/files/pin-kind.ts';
+import type { Predecessor } from '#cluster/catalog/fleet/query-fleet.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import {
+  expectedStateOf,
+  type NodeStates,
+  statesByPeer,
+} from '#cluster/catalog/replication/placements.ts';
+import type { Survey } from '#cluster/catalog/replication/query-placements.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, defaultStateOf } from '../plan/copy-state.ts';

@@ -6,8 +6,8 @@
  * can't exhaust the leader's memory. Such a report is not refused, because an honest node would
  * resend it and be refused for ever.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { Report } from '../../wire/node-message.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { Report } from '#base/wire/cluster/node-message.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { Claim } from '../plan/observed.ts';

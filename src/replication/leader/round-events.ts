@@ -1,7 +1,7 @@
 /** The events of a round of planning that belong to none of its actions. */
 
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex, Ms } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { summarized } from '../machine/event-groups.ts';
 import type { Scheduler } from '../machine/runtime.ts';
 import type { ExclusionCode, Shortfall } from '../plan/action.ts';

@@ -4,8 +4,8 @@
  * a nonce with the same block. A copy whose answer matches no other is in doubt, and is re-hashed.
  * A passed challenge proves nothing, because it reads one block.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { reportLastsMs, reportPeriodMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { copyStateOf, isVerified } from '../plan/copy-state.ts';

@@ -3,9 +3,9 @@
  * staying node has them or their successor. The rules for pins miss such a state until the leader
  * has pinned it (stranded-pins.ts), and also if that happens during the question.
  */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { SoleState } from '../../prediction/objections.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { SoleState } from '#cluster/prediction/objections.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { copyStateOf, isVerified } from '../plan/copy-state.ts';
 import type { NodeView } from '../plan/observed.ts';

@@ -3,9 +3,9 @@
  * such a *stand-in*, so it may exceed `max`, and waits for no grace time, repair budget or pause.
  * The planner cancels it if the absent holder returns in its grace time (plan/trim.ts).
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { StandInsAnswer, StandInsWanted } from '../../wire/edit-protocol.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { StandInsAnswer, StandInsWanted } from '#base/wire/files/edit-protocol.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { stayingPeersOf, targetOf } from '../plan/name-copies.ts';
 import { pinCopiesOf } from '../plan/pin-copies.ts';

@@ -10,14 +10,14 @@
  * last state counts although it has no pin (sole-states.ts).
  *
  * "Drained" must hold for later edits too. So once the other holders are close, the drain is sealed
- * (catalog/drain-seals.ts), and the question begins again.
+ * (cluster/catalog/replication/drain-seals.ts), and the question begins again.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import { type DrainSeal, sealOf } from '../../catalog/drain-seals.ts';
-import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
-import { neededAmong } from '../../catalog/query-placements.ts';
-import type { Holding } from '../../prediction/facts.ts';
-import { atRiskWithout } from '../../prediction/outcome.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import { mayDrop, type PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { type DrainSeal, sealOf } from '#cluster/catalog/replication/drain-seals.ts';
+import { neededAmong } from '#cluster/catalog/replication/query-placements.ts';
+import type { Holding } from '#cluster/prediction/facts.ts';
+import { atRiskWithout } from '#cluster/prediction/outcome.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type CopyState, causeOf, copyStateOf, isFailing, isVerified } from '../plan/copy-state.ts';
 import { type Claim, isStoring, type NodeView } from '../plan/observed.ts';

@@ -3,10 +3,10 @@
  * no pin of such a name lasts until the answer. A holder counts if it has the state that was
  * current when the question first met the name, or a later one.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { NameHead } from '../../catalog/query-name-heads.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { Holding } from '../../prediction/facts.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { NameHead } from '#cluster/catalog/names/query-name-heads.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { Holding } from '#cluster/prediction/facts.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { type LeaderContext, stopRehashBytesMax } from './api.ts';
 import type { LastStates } from './last-states.ts';

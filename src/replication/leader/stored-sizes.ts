@@ -2,7 +2,7 @@
  * Learns the stored size of pins that found no room. A pin records the size of its files, which can
  * be far more than its blocks take, and only a holder knows the difference.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Shortfall } from '../plan/action.ts';
 import type { PinCopies } from '../plan/pin-copies.ts';

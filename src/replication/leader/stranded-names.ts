@@ -4,18 +4,18 @@
  * reaches the newest one. It does not reach a *detached* state, which a move has left or which may
  * belong to a removed name. Nothing rolls back by itself, since the absent holders may return.
  */
-import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { StateOrigin } from '../../catalog/name-lineage.ts';
-import type { NameHead, Succession } from '../../catalog/query-name-heads.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { StrandedPin } from '../../catalog/query-stranded.ts';
+import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import {
   lastStatesMax,
   type NameLag,
   type Summary,
   type Survivors,
   type SurvivorsAnswer,
-} from '../../wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import type { StateOrigin } from '#cluster/catalog/names/name-lineage.ts';
+import type { NameHead, Succession } from '#cluster/catalog/names/query-name-heads.ts';
+import type { StrandedPin } from '#cluster/catalog/names/query-stranded.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { copyStateOf, isChecking, isCredibleClaim, isVerified } from '../plan/copy-state.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';

@@ -1,15 +1,19 @@
 /**
  * Pins each last state whose successor no running node has, so that the usual rules copy and
- * protect it (catalog/stranded-states.ts). Such a pin ends only when `min` holders have re-hashed a
- * later state of its own run, the user has removed it, or its name is removed. If the name moves to
- * the state, the pin is that version's.
+ * protect it (cluster/catalog/names/stranded-states.ts). Such a pin ends only when `min` holders
+ * have re-hashed a later state of its own run, the user has removed it, or its name is removed. If
+ * the name moves to the state, the pin is that version's.
  */
-import type { LogIndex, Ms } from '../../base/brand.ts';
-import { pinPut } from '../../catalog/pin-request.ts';
-import type { NameHead } from '../../catalog/query-name-heads.ts';
-import type { StrandedPin } from '../../catalog/query-stranded.ts';
-import { pinStranded, releaseStranded, strandedMax } from '../../catalog/stranded-states.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { NameHead } from '#cluster/catalog/names/query-name-heads.ts';
+import type { StrandedPin } from '#cluster/catalog/names/query-stranded.ts';
+import {
+  pinStranded,
+  releaseStranded,
+  strandedMax,
+} from '#cluster/catalog/names/stranded-states.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { isCredibleClaim } from '../plan/copy-state.ts';

@@ -4,8 +4,8 @@
  * during planning and judged again before they are released, because the copies that they rely on
  * may have gone since.
  */
-import type { CidText, PeerId } from '../../base/brand.ts';
-import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, PeerId } from '#base/brand.ts';
+import { mayDrop, type PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { type Cluster, type PinCopies, provedPeersOf } from '../plan/pin-copies.ts';
 
 export interface Surplus {

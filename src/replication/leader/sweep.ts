@@ -4,9 +4,9 @@
  * work was left undone, and periodically. It reads the pins only if the survey has found unsettled
  * ones, and it takes those with the fewest copies first.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { NodeState } from '../../catalog/placements.ts';
-import type { CidPage, Survey } from '../../catalog/query-placements.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import type { NodeState } from '#cluster/catalog/replication/placements.ts';
+import type { CidPage, Survey } from '#cluster/catalog/replication/query-placements.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
 

@@ -3,9 +3,9 @@
  * placements let one expect. Only pins that differ from that are stored here, so in a healthy
  * cluster the map is nearly empty however many pins there are.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
-import type { ReplicationState } from '../../catalog/placements.ts';
-import type { Survey } from '../../catalog/query-placements.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import type { ReplicationState } from '#cluster/catalog/replication/placements.ts';
+import type { Survey } from '#cluster/catalog/replication/query-placements.ts';
 
 /** Every new pin lacks copies until its holders have reported them. */
 const arrivalMs: Ms = 5000;

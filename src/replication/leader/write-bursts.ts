@@ -2,7 +2,7 @@
  * Notices a burst of writes by the growth of the nodes' usage. Moves would halve its speed, and
  * would go by fills that are about to change. A burst delays them only for a limited time.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 /** Of all copies together. */
 const bytesPerMsMin = 10_000;

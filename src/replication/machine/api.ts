@@ -4,10 +4,10 @@
  * the store or a peer with a `call`, and the answer is a later input. The agent and the simulator
  * each have one driver that runs both machines.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { Now } from '../../base/clock.ts';
-import type { AgentError } from '../../base/error.ts';
-import type { TypedEvent } from '../../wire/event.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Now } from '#base/clock.ts';
+import type { AgentError } from '#base/error.ts';
+import type { TypedEvent } from '#base/wire/event.ts';
 
 export type Outcome<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: AgentError };

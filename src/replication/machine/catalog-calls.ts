@@ -1,5 +1,5 @@
 /** Catalog queries as calls of the step machines. */
-import type { QueryArgs, QueryName, QueryRequest, QueryResult } from '../../catalog/queries.ts';
+import type { QueryArgs, QueryName, QueryRequest, QueryResult } from '#cluster/catalog/queries.ts';
 import type { Procedure, Runtime } from './runtime.ts';
 
 export interface CatalogCalls {

@@ -3,8 +3,8 @@
  * so that a few pins reach every limit.
  */
 
-import { notableBytesMax } from '../../catalog/placements.ts';
-import { reportPinsMax } from '../../wire/node-message.ts';
+import { reportPinsMax } from '#base/wire/cluster/node-message.ts';
+import { notableBytesMax } from '#cluster/catalog/replication/placements.ts';
 
 export const limits = {
   /** Pins in one page of the catalog or the store. */

@@ -2,8 +2,8 @@
  * Pages through the pins that changed in the catalog since the last call, so unchanged pins cost
  * nothing. Changes before the first call are not reported.
  */
-import type { CidText, LogIndex } from '../../base/brand.ts';
-import type { PinChange } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
+import type { PinChange } from '#cluster/catalog/pins/query-pins.ts';
 import type { Query } from './catalog-calls.ts';
 import type { Procedure } from './runtime.ts';
 

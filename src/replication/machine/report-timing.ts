@@ -1,5 +1,5 @@
 /** How often nodes report to the leader, and how long a report and its answer are valid. */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 const reportMsUsual: Ms = 2000;
 /** Up to this many members report at the usual rate. More members share the same total rate. */

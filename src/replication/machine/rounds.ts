@@ -3,7 +3,7 @@
  * periodically without one. Rounds never overlap, and their share of the time is bounded however
  * often they are triggered, unless they are hurried.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { attempt, type Procedure, type Scheduler } from './runtime.ts';
 
 /** Triggers within this time cause one round. */

@@ -7,11 +7,11 @@
  * A failed call throws an AgentError into its procedure. Any other exception is a bug, and leaves
  * `step`.
  */
-import { assert, present, unreachable } from '../../base/assert.ts';
-import type { Ms } from '../../base/brand.ts';
-import type { Now } from '../../base/clock.ts';
-import { AgentError } from '../../base/error.ts';
-import type { EmitEvent, TypedEvent } from '../../wire/event.ts';
+import { assert, present, unreachable } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Now } from '#base/clock.ts';
+import { AgentError } from '#base/error.ts';
+import type { EmitEvent, TypedEvent } from '#base/wire/event.ts';
 import type {
   ArgsOf,
   Counter,

@@ -2,7 +2,7 @@
  * Lets the listed copies share their error texts. Thousands of copies usually fail for one reason,
  * and a text of its own for each would take more memory than all its other fields.
  */
-import type { CopyStatus } from '../../wire/node-message.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
 
 const textsMax = 256;
 

@@ -3,8 +3,8 @@
  * change is a compare-and-set on the version that it was computed from, so a stale plan has no
  * effect. `hurry` is only a message to a node and deletes nothing.
  */
-import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import { type Move, moveReason, standInReason } from './moves.ts';
 
 export type ExclusionCode =

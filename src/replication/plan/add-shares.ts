@@ -3,8 +3,8 @@
  * leaves nothing to rebalance. The adding node has the blocks already. So it goes first, until it
  * is ahead by about half of what would start a move (balance.ts).
  */
-import type { PeerId } from '../../base/brand.ts';
-import type { Taker } from '../../wire/node-message.ts';
+import type { PeerId } from '#base/brand.ts';
+import type { Taker } from '#base/wire/cluster/node-message.ts';
 import { gapMax, gapShare, notableBytesOf, worthBytesMax } from './balance.ts';
 import { weightOf } from './placement.ts';
 

@@ -5,10 +5,10 @@
  * Invariant: every move lowers the sum of stored² / capacity over the nodes. That sum is least when
  * the fills are equal, so no sequence of moves returns to an earlier state.
  */
-import type { CidText, PeerId, Term } from '../../base/brand.ts';
-import { mayMove, notableBytesMax } from '../../catalog/placements.ts';
-import { flowsBetween, type Level } from '../../catalog/query-movable.ts';
-import type { CopySize } from '../../wire/node-message.ts';
+import type { CidText, PeerId, Term } from '#base/brand.ts';
+import type { CopySize } from '#base/wire/cluster/node-message.ts';
+import { mayMove, notableBytesMax } from '#cluster/catalog/replication/placements.ts';
+import { flowsBetween, type Level } from '#cluster/catalog/replication/query-movable.ts';
 import { hasFailedMove, type Move } from './moves.ts';
 import { isNearlyFull, type NodeView } from './observed.ts';
 import type { PinCopies } from './pin-copies.ts';

@@ -2,9 +2,9 @@
  * The one definition of a copy's state. The planner, the counts in the status, the listings of pins
  * and the answers on stopping a node all use it, and nothing else decides whether a copy counts.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import type { Ms } from '#base/brand.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Check, Claim, Moment, NodeCause, NodeEvidence } from './observed.ts';
 
 export type UnknownCause =

@@ -1,6 +1,6 @@
 /** Decides which copies a pin lacks, and in which order the pins get theirs. */
-import type { PeerId, Term } from '../../base/brand.ts';
-import { everywhereMax, fitOf, fits, matches } from '../../wire/pin-rule.ts';
+import type { PeerId, Term } from '#base/brand.ts';
+import { everywhereMax, fitOf, fits, matches } from '#base/wire/files/pin-rule.ts';
 import { hasFailedMove } from './moves.ts';
 import { isStoring, type NodeView } from './observed.ts';
 import type { PinCopies } from './pin-copies.ts';

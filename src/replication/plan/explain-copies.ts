@@ -1,12 +1,12 @@
 /** Says in one sentence why a pin has fewer verified copies than it wants. */
 
-import type { Ms, PeerId } from '../../base/brand.ts';
-import { withoutCode } from '../../base/error.ts';
-import { clipped, listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
-import { shownStatusOf } from '../../wire/network-status.ts';
-import { fits } from '../../wire/pin-rule.ts';
-import { unknownCopyText } from '../../wording/copy-text.ts';
-import type { CodeOf } from '../../wording/phrases.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import { withoutCode } from '#base/error.ts';
+import { fits } from '#base/wire/files/pin-rule.ts';
+import { shownStatusOf } from '#base/wire/replication/network-status.ts';
+import { unknownCopyText } from '#base/wording/copy-text.ts';
+import type { CodeOf } from '#base/wording/phrases.ts';
+import { clipped, listOf, plural, sizeOf, spanOf } from '#base/words.ts';
 import type { Exclusion, ExclusionCode } from './action.ts';
 import { causeOf, type UnknownCause } from './copy-state.ts';
 import { wantedCopiesOf } from './desired-copies.ts';

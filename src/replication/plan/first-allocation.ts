@@ -5,11 +5,11 @@
  * plans the pin like any other, and so corrects a choice that has become wrong. A first allocation
  * only adds copies, so a stale one loses nothing.
  */
-import type { CidText, PeerId, Term } from '../../base/brand.ts';
-import type { Copies } from '../../catalog/pin-request.ts';
-import type { CommandOf, CommandResult } from '../../wire/command.ts';
-import type { Taker } from '../../wire/node-message.ts';
-import { matches, type Tagged } from '../../wire/pin-rule.ts';
+import type { CidText, PeerId, Term } from '#base/brand.ts';
+import type { CommandOf, CommandResult } from '#base/wire/cluster/command.ts';
+import type { Taker } from '#base/wire/cluster/node-message.ts';
+import { matches, type Tagged } from '#base/wire/files/pin-rule.ts';
+import type { Copies } from '#cluster/catalog/pins/pin-request.ts';
 import { bytesOn, chooseByScore, type PlacementRequest } from './placement.ts';
 
 export interface FirstCopies extends Copies, Pick<PlacementRequest, 'on' | 'predecessor'> {

@@ -4,9 +4,9 @@
  * already read, and fetches nothing.
  */
 
-import type { CidText, Ms } from '../../base/brand.ts';
-import { apiTypeOf } from '../../base/file-extensions.ts';
-import type { CommandOf } from '../../wire/command.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { apiTypeOf } from '#base/file-extensions.ts';
+import type { CommandOf } from '#base/wire/cluster/command.ts';
 
 export interface AddedContent {
   readonly cid: CidText;

@@ -2,8 +2,8 @@
  * A move adds a copy on one node and, once that is verified, trims the copy on another. The
  * allocation's reason names both nodes, so any later leader finishes or undoes it.
  */
-import type { PeerId, Term } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { PeerId, Term } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 
 export interface Move {
   readonly from: PeerId;

@@ -1,10 +1,11 @@
 /**
- * What the planner does differently for the newest state of a name (catalog/positions.ts). Edits
- * may pass that state before any report or proof of it arrives.
+ * What the planner does differently for the newest state of a name
+ * (cluster/catalog/replication/positions.ts). Edits may pass that state before any report or proof
+ * of it arrives.
  */
-import type { PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import type { PeerId } from '#base/brand.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Action, AllocationTarget } from './action.ts';
 import { type CopyState, copyStateOf, isFailing } from './copy-state.ts';
 import type { Moment, NodeEvidence } from './observed.ts';

@@ -2,10 +2,10 @@
  * The leader's observed state: nodes and what they report about their copies. It never enters the
  * log, and each leader gathers it anew. All times are on the leader's monotonic clock.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { Role } from '../../wire/member.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
-import type { Tagged } from '../../wire/pin-rule.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { Tagged } from '#base/wire/files/pin-rule.ts';
 
 /** Why nothing is known about a node's unlisted copies. */
 export type NodeCause =

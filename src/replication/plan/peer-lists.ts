@@ -2,10 +2,10 @@
  * Plans changes to the `peer_lists` index. A row holds only what rarely changes about a node, so a
  * healthy, idle cluster writes nothing. Ages, latencies, usage and scores travel by gossip instead.
  */
-import type { LogIndex, PeerId } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import type { HealthGossip } from '../../wire/health-record.ts';
-import type { Role } from '../../wire/member.ts';
+import type { LogIndex, PeerId } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { HealthGossip } from '#base/wire/cluster/health-record.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
 
 export interface PeerDetails {
   readonly peer: PeerId;

@@ -7,11 +7,11 @@
  *   node that returns finds its copies still wanted.
  */
 
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { NodeState, ReplicationState } from '../../catalog/placements.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
-import { type Fit, fitOf, fits } from '../../wire/pin-rule.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import { type Fit, fitOf, fits } from '#base/wire/files/pin-rule.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { NodeState, ReplicationState } from '#cluster/catalog/replication/placements.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import {
   type CopyState,

@@ -5,10 +5,10 @@
  * zone. Every excluded node gets a reason code.
  */
 import { hash } from 'node:crypto';
-import type { CidText, PeerId } from '../../base/brand.ts';
-import type { Predecessor } from '../../catalog/query-fleet.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { fitOf, fits, matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
+import type { CidText, PeerId } from '#base/brand.ts';
+import { fitOf, fits, matches, type Rule, type Tagged } from '#base/wire/files/pin-rule.ts';
+import type { Predecessor } from '#cluster/catalog/fleet/query-fleet.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Exclusion } from './action.ts';
 import { causeOf, defaultStateOf, isFailing } from './copy-state.ts';
 import { isNearlyFull, isStoring, type Moment, type NodeView } from './observed.ts';

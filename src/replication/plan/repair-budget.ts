@@ -3,7 +3,7 @@
  * may overdraw it, so a pin larger than the burst is repaired too. The debt then delays later
  * repairs.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 export interface RepairBudget {
   /** Bytes that may be started now; 0 while in debt. */

@@ -7,10 +7,10 @@
  * are verified. An interruption after any step loses no copy. Repairs are planned after the last
  * page, so that pins with the fewest copies come first.
  */
-import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
-import type { Predecessor } from '../../catalog/query-fleet.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, Ms, PeerId, Term } from '#base/brand.ts';
+import type { Prng } from '#base/prng.ts';
+import type { Predecessor } from '#cluster/catalog/fleet/query-fleet.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
 import { byUrgency, desiredCopiesOf, type Repair, wantedCopiesOf } from './desired-copies.ts';
 import { type Hint, hintsOf } from './hints.ts';

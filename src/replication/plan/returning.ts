@@ -3,8 +3,9 @@
  * emptier than their new holders, rebalancing would send it as many bytes again. So it keeps such a
  * copy, and one of the holders gives up its own.
  */
-import { mayMove } from '../../catalog/placements.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { mayMove } from '#cluster/catalog/replication/placements.ts';
 import { defaultStateOf, isChecking, isVerified } from './copy-state.ts';
 import type { Move } from './moves.ts';
 import { isNearlyFull, isStoring, type Moment, type NodeView } from './observed.ts';

@@ -4,8 +4,8 @@
  * checks this again when it applies the entry.
  */
 
-import type { PeerId } from '../../base/brand.ts';
-import { fits } from '../../wire/pin-rule.ts';
+import type { PeerId } from '#base/brand.ts';
+import { fits } from '#base/wire/files/pin-rule.ts';
 import type { Action } from './action.ts';
 import { isFailing } from './copy-state.ts';
 import { type Move, moveOf, standInsOf } from './moves.ts';

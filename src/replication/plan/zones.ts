@@ -2,8 +2,8 @@
  * Spreads out copies that ended up in one zone because other nodes were down or had no zone yet.
  * The planner first adds a copy in an empty zone, then trims one from a shared zone.
  */
-import type { Term } from '../../base/brand.ts';
-import { fits } from '../../wire/pin-rule.ts';
+import type { Term } from '#base/brand.ts';
+import { fits } from '#base/wire/files/pin-rule.ts';
 import { isFailing } from './copy-state.ts';
 import type { NodeView } from './observed.ts';
 import type { Copy, PinCopies } from './pin-copies.ts';

@@ -3,20 +3,20 @@
  * kept on a lease (holder/leases.ts). The node that has the client commits the pin.
  */
 import { MessageChannel } from 'node:worker_threads';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { AddEntry, ContentEngine, StoredItem } from '../../content/api.ts';
-import { importProfiles } from '../../content/formats/import-profile.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { atMost } from '#base/system/deadline.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { Prepare } from '#base/wire/files/edit-protocol.ts';
+import type { Relay, RelayAnswer, RelayStep } from '#base/wire/replication/relay-message.ts';
+import type { AddEntry, ContentEngine, StoredItem } from '#content/api.ts';
+import { importProfiles } from '#content/ipld/import-profile.ts';
 import {
   createPartReader,
   createPartWriter,
   entriesFrom,
   type PartWriter,
-} from '../../content/thread/part-stream.ts';
-import { atMost } from '../../system/deadline.ts';
-import type { Prepare } from '../../wire/edit-protocol.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
-import type { Relay, RelayAnswer, RelayStep } from '../../wire/relay-message.ts';
+} from '#content/thread/part-stream.ts';
 
 const uploadsMax = 128;
 /** An upload is given up after this long without a request. */

@@ -1,11 +1,15 @@
 /** Connects both sides of passed uploads to the mesh and the content engine. */
-import type { PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Predecessor } from '../../catalog/query-fleet.ts';
-import { encode } from '../../wire/cbor.ts';
-import { decodeNodeMessage } from '../../wire/node-message.ts';
-import { matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
-import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-message.ts';
+import type { PeerId } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
+import { matches, type Rule, type Tagged } from '#base/wire/files/pin-rule.ts';
+import {
+  relayAnswerSchema,
+  relayRequest,
+  relaySchema,
+} from '#base/wire/replication/relay-message.ts';
+import type { Predecessor } from '#cluster/catalog/fleet/query-fleet.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import { isStoring } from '../plan/observed.ts';
 import { createReceiver, type ReceiverDeps } from './receiver.ts';

@@ -3,12 +3,9 @@
  * node, and to a holder of its previous version if this node would have to fetch all of that.
  */
 import { randomUUID } from 'node:crypto';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import type { AddEntry, AddedItem } from '../../content/api.ts';
-import { checkPaths } from '../../content/formats/entry-path.ts';
-import { type StreamPart, sendEntries } from '../../content/thread/part-stream.ts';
-import type { Rule } from '../../wire/pin-rule.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import type { Rule } from '#base/wire/files/pin-rule.ts';
 import {
   type Relay,
   type RelayAnswer,
@@ -16,7 +13,10 @@ import {
   type RelayStep,
   relayBytesMax,
   relayPartsMax,
-} from '../../wire/relay-message.ts';
+} from '#base/wire/replication/relay-message.ts';
+import type { AddEntry, AddedItem } from '#content/api.ts';
+import { checkPaths } from '#content/ipld/entry-path.ts';
+import { type StreamPart, sendEntries } from '#content/thread/part-stream.ts';
 import { relayIdleMs } from './receiver.ts';
 
 const openTimeoutMs: Ms = 3000;

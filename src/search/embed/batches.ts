@@ -1,5 +1,5 @@
 /** Sends texts in batches of the size that an endpoint has been seen to take. */
-import { AgentError, asAgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
 
 type Embed = (texts: readonly string[]) => Promise<number[][]>;
 

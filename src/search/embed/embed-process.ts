@@ -4,8 +4,8 @@
  */
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { Tokenizer } from '@huggingface/tokenizers';
-import { AgentError } from '../../base/error.ts';
-import { parentInput, serveParent } from '../../system/child-server.ts';
+import { AgentError } from '#base/error.ts';
+import { parentInput, serveParent } from '#base/system/child-server.ts';
 import { loadFailureText, loadOnnxruntime, type NativeSource } from '../native/load.ts';
 import { chunksOf, type Piece } from '../plan/chunks.ts';
 import { type ModelSource, readModel } from './model-files.ts';

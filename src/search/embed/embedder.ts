@@ -3,14 +3,14 @@
  * while, so that queries fall back to text without waiting.
  */
 import { join } from 'node:path';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import type { IndexConfig } from '../../node/config/search-schema.ts';
-import { childMegabytes } from '../../system/cgroup.ts';
-import { createChildService } from '../../system/child-service.ts';
-import { cacheFolder } from '../../system/home.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import { childMegabytes } from '#base/system/cgroup.ts';
+import { createChildService } from '#base/system/child-service.ts';
+import { cacheFolder } from '#base/system/home.ts';
+import { workerFile } from '#base/worker-file.ts';
+import type { IndexConfig } from '#cluster/config/search-schema.ts';
 import type { EmbedderStatus } from '../api.ts';
 import { chunksOf, estimateTokens, type Piece } from '../plan/chunks.ts';
 import { unitVector } from '../plan/vectors.ts';

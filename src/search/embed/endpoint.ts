@@ -3,13 +3,13 @@ import { readFile } from 'node:fs/promises';
 import { STATUS_CODES } from 'node:http';
 import { unescape as decodePercents } from 'node:querystring';
 import { z } from 'zod';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, type ErrorCode, errorText } from '../../base/error.ts';
-import { hideQuoted, secretsIn } from '../../base/secrets.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import { pause } from '../../system/deadline.ts';
-import { createHttpClient } from '../../system/http-client.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, type ErrorCode, errorText } from '#base/error.ts';
+import { hideQuoted, secretsIn } from '#base/secrets.ts';
+import { pause } from '#base/system/deadline.ts';
+import { createHttpClient } from '#base/system/http-client.ts';
+import { systemReason } from '#base/system-reason.ts';
 
 export interface Endpoint {
   /** With or without the final `/embeddings`. */

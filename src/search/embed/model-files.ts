@@ -5,8 +5,8 @@ import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError, errorText } from '../../base/error.ts';
-import { withHttpClient } from '../../system/http-client.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { withHttpClient } from '#base/system/http-client.ts';
 import { writeCached } from '../cache-file.ts';
 
 export const defaultModel = 'Xenova/all-MiniLM-L6-v2';

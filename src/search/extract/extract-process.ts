@@ -1,7 +1,7 @@
 /**
  * The entry point of the process that parses users' files, where a bad one cannot harm the agent.
  */
-import { serveParent } from '../../system/child-server.ts';
+import { serveParent } from '#base/system/child-server.ts';
 import { extract } from './extract-text.ts';
 import { detectMediaType, formatOf } from './media-type.ts';
 

@@ -2,7 +2,7 @@
  * Extracts the text and the link targets of a file, by its media type. The reader of a format, with
  * its library, is loaded when the first such file comes.
  */
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError, errorText } from '#base/error.ts';
 import { cut, sectionCharactersMax } from '../plan/chunks.ts';
 import { cidPattern } from '../plan/links.ts';
 import { normalizeText } from '../plan/normalize.ts';

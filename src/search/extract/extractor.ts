@@ -1,12 +1,12 @@
 /**
  * Reads a file's text through the extraction process, one file at a time so that it fails alone.
  */
-import { asAgentError } from '../../base/error.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import type { Span } from '../../content/api.ts';
-import { childMegabytes } from '../../system/cgroup.ts';
-import { createChildService } from '../../system/child-service.ts';
-import { createMutex } from '../../system/mutex.ts';
+import { asAgentError } from '#base/error.ts';
+import { childMegabytes } from '#base/system/cgroup.ts';
+import { createChildService } from '#base/system/child-service.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { workerFile } from '#base/worker-file.ts';
+import type { Span } from '#content/api.ts';
 import type { ExtractFunctions } from './extract-process.ts';
 import type { Extracted } from './extract-text.ts';
 import { extractMegabytesMax, extractMsMax, sniffedBytes } from './limits.ts';

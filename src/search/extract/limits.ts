@@ -1,5 +1,5 @@
 /** The limits of extraction for one file. A file beyond them fails alone. */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 
 /** The media type is decided from this many bytes. */
 export const sniffedBytes = 8192;

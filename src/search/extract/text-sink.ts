@@ -1,5 +1,5 @@
 /** Collects the text and the links of one file, and stops its reader at the limit. */
-import { AgentError } from '../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { linksMax, textCharactersMax } from './limits.ts';
 
 export interface TextSink {

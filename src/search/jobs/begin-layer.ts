@@ -1,8 +1,8 @@
 /** Decides at the start of a text job whether its pin becomes a layer, and commits that. */
-import type { CidText } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import { isName } from '../../content/formats/name-reference.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import { isName } from '#content/ipld/name-reference.ts';
 import { type Layer, planLayer } from '../plan/layers.ts';
 import { cidIn, indexerVersion, putRow, type Row } from '../plan/rows.ts';
 import type { JobLog } from './job-log.ts';

@@ -5,8 +5,8 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Ms } from '../../base/brand.ts';
-import { databaseRoom } from '../../node/replica/snapshot-transfer.ts';
+import type { Ms } from '#base/brand.ts';
+import { databaseRoom } from '#cluster/replica/snapshot-transfer.ts';
 
 const mebibyte = 1024 * 1024;
 /** A member with less than this above its reserve is near it. */

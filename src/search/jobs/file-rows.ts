@@ -3,8 +3,8 @@
  * a file that is indexed again can be found throughout, and is embedded again only if it changed.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { pagesOf } from '../../system/pages.ts';
-import type { IndexingKind } from '../../wire/reserved-keys.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { IndexingKind } from '#base/wire/reserved-keys.ts';
 import type { FileText } from '../extract/extractor.ts';
 import {
   idOf,

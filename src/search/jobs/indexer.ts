@@ -4,12 +4,12 @@
  * from its cursor. The job of a removed pin only deletes rows, and never waits for disk space.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Backoff, backoffMs } from '../../base/backoff.ts';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
-import type { Command, CommandResult } from '../../wire/command.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { CidText, Ms, PeerId } from '#base/brand.ts';
+import { AgentError, asAgentError, type ErrorCode } from '#base/error.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import type { Command, CommandResult } from '#base/wire/cluster/command.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import type { Extractor } from '../extract/extractor.ts';
 import type { PackReader } from '../packs/pack-reader.ts';

@@ -2,9 +2,9 @@
  * Commits a job's results in batches. Each batch also changes the job's row by compare-and-set, so
  * it is refused once the job has been reassigned, and the row records where to resume.
  */
-import type { CidText } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { CidText } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { Command, CommandResult, SimpleCommand } from '#base/wire/cluster/command.ts';
 import { cidIn, putRow, type Row, removeRow } from '../plan/rows.ts';
 
 export interface JobLog {

@@ -1,7 +1,7 @@
 /** Reads and changes the rows that tie layers to their bases. */
-import type { CidText } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { type Layer, layerDepthMax } from '../plan/layers.ts';
 import { keyOf, putRow, removeRow } from '../plan/rows.ts';
 import { rowsBelow } from './file-rows.ts';

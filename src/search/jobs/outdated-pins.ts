@@ -4,8 +4,8 @@
  * a pin. It walks each once, a page in each round.
  */
 
-import type { CidText } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import { allDerived, type DerivedRows } from '../packs/pack-reader.ts';
 import { cidIn, indexerVersion, numbersIn, putRow, type Row, removeRow } from '../plan/rows.ts';
 import type { RowReader } from './row-reader.ts';

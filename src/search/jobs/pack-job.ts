@@ -3,8 +3,8 @@
  * One entry adds a pack and removes its rows, so the job needs no cursor.
  */
 
-import { pagesOf } from '../../system/pages.ts';
-import type { PackedKind } from '../../wire/reserved-keys.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { PackedKind } from '#base/wire/reserved-keys.ts';
 import {
   charactersOf,
   divide,

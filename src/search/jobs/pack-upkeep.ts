@@ -4,11 +4,11 @@
  * left without a row, and gives each pack the numbers of copies that its source has now. It
  * also has the removed bases of layers drop the results that no version shows any more.
  */
-import type { CidText, Ms, Term } from '../../base/brand.ts';
-import { pinPut } from '../../catalog/pin-request.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
+import type { CidText, Ms, Term } from '#base/brand.ts';
+import type { Command, CommandResult, SimpleCommand } from '#base/wire/cluster/command.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { packIn } from '../plan/packs.ts';
 import { cidIn, putRow } from '../plan/rows.ts';
 import { pinsShowing } from './layer-rows.ts';

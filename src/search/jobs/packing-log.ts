@@ -2,8 +2,8 @@
  * A job's log that stores derived rows in packs, and commits only a row for each pack. Packs are
  * cut where the job reaches a cursor and are committed with it, so a resumed job repeats no row.
  */
-import type { Ms } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { Ms } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import {
   charactersOf,
   divide,

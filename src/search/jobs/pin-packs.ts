@@ -1,8 +1,8 @@
 /** What a job does with the packs of its pin: it lists, writes and removes them. */
-import type { CidText } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { pagesOf } from '../../system/pages.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { PackStore } from '../packs/pack-store.ts';
 import { charactersOf, packIn, packNameOf, summaryOf } from '../plan/packs.ts';
 import { putRow, type Row, removeRow } from '../plan/rows.ts';

@@ -3,9 +3,9 @@
  * other versions still show.
  */
 import { hash } from 'node:crypto';
-import type { CidText } from '../../base/brand.ts';
-import { pagesOf } from '../../system/pages.ts';
-import { above } from '../../wire/reserved-keys.ts';
+import type { CidText } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import { above } from '#base/wire/reserved-keys.ts';
 import { decodePack } from '../packs/format.ts';
 import type { ReadPack } from '../packs/pack-store.ts';
 import { layerDepthMax, pathOf } from '../plan/layers.ts';

@@ -1,9 +1,9 @@
 /** Typed reads of indexing's rows and of pins from this node's catalog. */
 
-import type { CidText } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CatalogQuery, CatalogStore } from '../../store/api.ts';
-import { type IndexingKind, indexingKinds } from '../../wire/reserved-keys.ts';
+import type { CidText } from '#base/brand.ts';
+import { type IndexingKind, indexingKinds } from '#base/wire/reserved-keys.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { CatalogQuery, CatalogStore } from '#cluster/log/api.ts';
 import { keyOf, type Row } from '../plan/rows.ts';
 
 export interface Range {

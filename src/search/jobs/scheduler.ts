@@ -2,11 +2,11 @@
  * One round of the leader: read what waits, ask the members who can take it, and commit the plan.
  * Its only memory is how far it has read, so a new leader continues from the catalog alone.
  */
-import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
-import type { IndexerAnswer } from '../../wire/indexer-message.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
+import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import type { Command, CommandResult, SimpleCommand } from '#base/wire/cluster/command.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import type { IndexerAnswer } from '#base/wire/search/indexer-message.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import {
   cidIn,

@@ -1,6 +1,6 @@
 /** Notices that indexing has been held up for too long to be a restart or a busy moment. */
-import type { Ms } from '../../base/brand.ts';
-import type { Finding } from '../../health/rules/score.ts';
+import type { Ms } from '#base/brand.ts';
+import type { Finding } from '#cluster/health/rules/score.ts';
 
 export interface StallWatch {
   check(): Promise<void>;

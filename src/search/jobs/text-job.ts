@@ -3,10 +3,10 @@
  * each section of text and each edge. A layer does that only for its own paths. A pin that an
  * earlier release indexed keeps its rows, and only those that differ are replaced.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
-import type { Listing, Span } from '../../content/api.ts';
-import type { Semaphore } from '../../system/semaphore.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError } from '#base/error.ts';
+import type { Semaphore } from '#base/system/semaphore.ts';
+import type { Listing, Span } from '#content/api.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import type { PackReader } from '../packs/pack-reader.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';

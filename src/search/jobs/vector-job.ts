@@ -1,7 +1,7 @@
 /** The second stage of indexing a pin: embed the chunks of its committed text. */
-import type { CidText } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import { pagesOf } from '../../system/pages.ts';
+import type { CidText } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { pagesOf } from '#base/system/pages.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import { listDerived, type PackReader } from '../packs/pack-reader.ts';
 import { cut } from '../plan/chunks.ts';

@@ -1,9 +1,9 @@
 /** Reads only those parts of a version's tree that a layer needs. */
-import type { CidText } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { ContentReads, Listing } from '../../content/api.ts';
-import { cidText, inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
-import type { Tree } from '../../content/formats/tree-diff.ts';
+import type { CidText } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import type { ContentReads, Listing } from '#content/api.ts';
+import { cidText, inlineBytes, parseCid } from '#content/ipld/cid-text.ts';
+import type { Tree } from '#content/ipld/tree-diff.ts';
 import { layerBytesMax, pathBytes } from '../plan/layers.ts';
 
 export type ContentSource = Pick<ContentReads, 'ls' | 'cat' | 'block'>;
@@ -19,7 +19,7 @@ export async function changedPaths(
   from: CidText,
   to: CidText,
 ): Promise<string[] | null> {
-  const { differences } = await import('../../content/formats/tree-diff.ts');
+  const { differences } = await import('#content/ipld/tree-diff.ts');
   const paths = new Set<string>();
   let bytes = 0;
   const how = { ignoresFolderAttributes: true };
@@ -47,8 +47,8 @@ export async function entriesAt(
   cid: CidText,
   paths: Iterable<string>,
 ): Promise<Listing[]> {
-  const { loadEntry, resolvePath } = await import('../../content/formats/resolve-path.ts');
-  const { fileListing } = await import('../../content/formats/list-tree.ts');
+  const { loadEntry, resolvePath } = await import('#content/ipld/resolve-path.ts');
+  const { fileListing } = await import('#content/ipld/list-tree.ts');
   const { root, load } = treeOf(content, cid);
   const entries: Listing[] = [];
   for (const path of paths) {

@@ -5,10 +5,10 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
-import type { LogIndex } from '../../base/brand.ts';
-import type { RowName } from '../../catalog/index-changes.ts';
-import { allPages, statement } from '../../catalog/query.ts';
-import { pinsChanged } from '../../catalog/query-pins.ts';
+import type { LogIndex } from '#base/brand.ts';
+import type { RowName } from '#cluster/catalog/index/index-changes.ts';
+import { pinsChanged } from '#cluster/catalog/pins/query-pins.ts';
+import { allPages, statement } from '#cluster/catalog/query.ts';
 import type { PackedRow } from '../plan/packs.ts';
 import { searchedRanges } from '../plan/rows.ts';
 import { inTransaction, setProgress, storedProgressOf } from './database.ts';
@@ -39,7 +39,7 @@ function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<S
     db,
     `SELECT key FROM index_rows WHERE ${inRange} ORDER BY key LIMIT 1 OFFSET ${pageRows}`,
   );
-  // The test for `from` is the one in catalog/index-changes.ts.
+  // The test for `from` is the one in cluster/catalog/index/index-changes.ts.
   const differing = statement(
     db,
     `SELECT key FROM index_rows AS here WHERE ${inRange}

@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { statement } from '../../catalog/query.ts';
-import { openDatabase } from '../../system/sqlite.ts';
-import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
+import { openDatabase } from '#base/system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '#base/system/sqlite-defect.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */

@@ -1,9 +1,9 @@
 /** Brings what the search index derives from one row, pack or pin in line with the catalog. */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
-import { statement } from '../../catalog/query.ts';
-import { decode as decodeCbor } from '../../wire/cbor.ts';
-import { isPackPin } from '../../wire/pin-kind.ts';
-import { above, indexingKinds, kindOf } from '../../wire/reserved-keys.ts';
+import { decode as decodeCbor } from '#base/wire/encoding/cbor.ts';
+import { isPackPin } from '#base/wire/files/pin-kind.ts';
+import { above, indexingKinds, kindOf } from '#base/wire/reserved-keys.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import { pinWordsOf } from '../pin-words.ts';
 import type { Layer } from '../plan/layers.ts';
 import { type PackedRow, packedKindOf } from '../plan/packs.ts';

@@ -4,8 +4,8 @@
  * results before its derived rows are.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { createdAtMsSql } from '../../catalog/pin-date.ts';
-import { statement } from '../../catalog/query.ts';
+import { createdAtMsSql } from '#cluster/catalog/pins/pin-date.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import type { FileQuery } from '../api.ts';
 import {
   chunksMax,

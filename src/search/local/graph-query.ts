@@ -1,8 +1,8 @@
 /** Walks the edges breadth first, within fixed limits. */
 import type { DatabaseSync } from 'node:sqlite';
-import type { CidText } from '../../base/brand.ts';
-import { statement } from '../../catalog/query.ts';
-import { prefixOf } from '../../wire/reserved-keys.ts';
+import type { CidText } from '#base/brand.ts';
+import { prefixOf } from '#base/wire/reserved-keys.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import type { Direction, Edge, Neighbors, NeighborsQuery, Path, PathQuery } from '../api.ts';
 import { pathOf } from '../plan/layers.ts';
 import { ipfsNodeOf } from '../plan/links.ts';

@@ -1,7 +1,7 @@
 /** The entry point of the process that keeps this node's search index and answers its queries. */
-import { AgentError } from '../../base/error.ts';
-import { parentInput, serveParent } from '../../system/child-server.ts';
-import { isSqliteDamage, isSqliteMisfit, sqliteFault } from '../../system/sqlite.ts';
+import { AgentError } from '#base/error.ts';
+import { parentInput, serveParent } from '#base/system/child-server.ts';
+import { isSqliteDamage, isSqliteMisfit, sqliteFault } from '#base/system/sqlite.ts';
 import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
 import { loadUsearch } from '../native/load.ts';

@@ -3,8 +3,8 @@
  * its paths. `views` has a row for each layer and base with itself, and with every version below.
  */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
-import type { CidText } from '../../base/brand.ts';
-import { statement } from '../../catalog/query.ts';
+import type { CidText } from '#base/brand.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import { type Layer, layerDepthMax } from '../plan/layers.ts';
 
 /** Whether no layer between the source of a view and its pin has replaced this path. */

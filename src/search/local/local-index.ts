@@ -2,15 +2,15 @@
  * The agent's side of the search index. It remembers which rows have changed, and has the index
  * process catch up soon afterwards and before every query. The process runs only while it is used.
  */
-import type { LogIndex, Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import type { RowName } from '../../catalog/index-changes.ts';
-import type { CatalogStore } from '../../store/api.ts';
-import { createChildService } from '../../system/child-service.ts';
-import { within } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { prefixOf } from '../../wire/reserved-keys.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { createChildService } from '#base/system/child-service.ts';
+import { within } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { prefixOf } from '#base/wire/reserved-keys.ts';
+import { workerFile } from '#base/worker-file.ts';
+import type { RowName } from '#cluster/catalog/index/index-changes.ts';
+import type { CatalogStore } from '#cluster/log/api.ts';
 import type { IndexTotals, Neighbors, NeighborsQuery, Path, PathQuery } from '../api.ts';
 import type { Engine, EngineAnswer, FileQueries } from '../file-engine.ts';
 import type { ReadPack } from '../packs/pack-store.ts';

@@ -2,8 +2,8 @@
  * Fetches the packs that this node's index has not read, and hands them to it. A pack that cannot
  * be had is left out from then on, so that queries do not wait for it, and is tried on the side.
  */
-import type { CidText } from '../../base/brand.ts';
-import { asAgentError, errorText } from '../../base/error.ts';
+import type { CidText } from '#base/brand.ts';
+import { asAgentError, errorText } from '#base/error.ts';
 import type { ReadPack } from '../packs/pack-store.ts';
 import { packIn } from '../plan/packs.ts';
 

@@ -1,7 +1,7 @@
 /** Reads a part of the text that was extracted from a file. */
 import type { DatabaseSync } from 'node:sqlite';
-import { statement } from '../../catalog/query.ts';
-import { prefixOf } from '../../wire/reserved-keys.ts';
+import { prefixOf } from '#base/wire/reserved-keys.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import type { TextPart, TextQuery } from '../api.ts';
 import { textPartOf } from '../plan/text-part.ts';
 import { localLayerSourceOf } from './layers.ts';

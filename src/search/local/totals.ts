@@ -2,9 +2,9 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { statement } from '../../catalog/query.ts';
-import { treeSearched } from '../../catalog/tree.ts';
-import { above, prefixOf } from '../../wire/reserved-keys.ts';
+import { above, prefixOf } from '#base/wire/reserved-keys.ts';
+import { treeSearched } from '#cluster/catalog/pins/tree.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import type { IndexTotals } from '../api.ts';
 import { partsWithPins } from './layers.ts';
 import type { VectorSpaces } from './vector-spaces.ts';

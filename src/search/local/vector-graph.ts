@@ -6,7 +6,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { statement } from '../../catalog/query.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import { floatsOf } from '../plan/vectors.ts';
 import type { Usearch } from './vector-matrix.ts';
 

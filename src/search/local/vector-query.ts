@@ -1,8 +1,8 @@
 /** Answers a query by a user's own vector. */
 import type { DatabaseSync } from 'node:sqlite';
-import { statement } from '../../catalog/query.ts';
-import { decode as decodeCbor } from '../../wire/cbor.ts';
-import { isReserved } from '../../wire/reserved-keys.ts';
+import { decode as decodeCbor } from '#base/wire/encoding/cbor.ts';
+import { isReserved } from '#base/wire/reserved-keys.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import type { VectorHit, VectorQuery } from '../api.ts';
 import { checkVectorQuery, queryVectorOf } from '../plan/vector-query.ts';
 import type { Condition, VectorSpaces } from './vector-spaces.ts';

@@ -5,7 +5,7 @@
  */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
-import { statement } from '../../catalog/query.ts';
+import { statement } from '#cluster/catalog/query.ts';
 import { bytesOfVector, dot, floatsOf } from '../plan/vectors.ts';
 import { openVectorGraph, type Space, type VectorGraph } from './vector-graph.ts';
 import { createVectorMatrix, type Usearch, type VectorMatrix } from './vector-matrix.ts';

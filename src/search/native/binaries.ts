@@ -3,8 +3,8 @@ import { createHash, hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorText } from '../../base/error.ts';
-import { makeFolder } from '../../system/make-folder.ts';
+import { errorText } from '#base/error.ts';
+import { makeFolder } from '#base/system/make-folder.ts';
 import { needCacheRoom, writeCached } from '../cache-file.ts';
 import type { Binary, NativePart } from './pins.ts';
 

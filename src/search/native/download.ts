@@ -5,8 +5,8 @@
 import { pipeline, type Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import tar from 'tar-stream';
-import { errorText } from '../../base/error.ts';
-import { withHttpClient } from '../../system/http-client.ts';
+import { errorText } from '#base/error.ts';
+import { withHttpClient } from '#base/system/http-client.ts';
 import type { Registry } from './npm-settings.ts';
 import type { Binary, NativePart } from './pins.ts';
 

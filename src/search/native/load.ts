@@ -8,10 +8,10 @@ import { stat } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { basename, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { errorText } from '../../base/error.ts';
-import { cacheFolder } from '../../system/home.ts';
-import { makeFolder } from '../../system/make-folder.ts';
-import { bundleFolders } from '../../system/release-bundles.ts';
+import { errorText } from '#base/error.ts';
+import { cacheFolder } from '#base/system/home.ts';
+import { makeFolder } from '#base/system/make-folder.ts';
+import { bundleFolders } from '#base/system/release-bundles.ts';
 import { complete, defectsIn } from './binaries.ts';
 import {
   type NativePart,

@@ -1,9 +1,9 @@
 /** Finds the npm registry that the user has configured, and the login, CA and proxy for it. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { homeFolder } from '../../system/home.ts';
-import type { HttpOptions } from '../../system/http-client.ts';
-import { tryRun } from '../../system/run.ts';
+import { homeFolder } from '#base/system/home.ts';
+import type { HttpOptions } from '#base/system/http-client.ts';
+import { tryRun } from '#base/system/run.ts';
 
 type Env = Readonly<Record<string, string | undefined>>;
 type Settings = ReadonlyMap<string, string>;

@@ -1,5 +1,5 @@
 /** Sends writes in bulk requests of a size that OpenSearch has been seen to take. */
-import type { LogIndex } from '../../base/brand.ts';
+import type { LogIndex } from '#base/brand.ts';
 import type { Problem } from '../api.ts';
 import { type Cause, type Client, Oversize, reasonOf } from './client.ts';
 

@@ -1,12 +1,12 @@
 /** Sends requests to OpenSearch. A failure is `unavailable`, and names the address and cause. */
 import { readFile } from 'node:fs/promises';
 import { STATUS_CODES } from 'node:http';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { hideQuoted, secretsIn } from '../../base/secrets.ts';
-import { systemReason } from '../../base/system-reason.ts';
-import type { OpenSearchConfig } from '../../node/config/search-schema.ts';
-import { createHttpClient, type HttpClient, type HttpRequest } from '../../system/http-client.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { hideQuoted, secretsIn } from '#base/secrets.ts';
+import { createHttpClient, type HttpClient, type HttpRequest } from '#base/system/http-client.ts';
+import { systemReason } from '#base/system-reason.ts';
+import type { OpenSearchConfig } from '#cluster/config/search-schema.ts';
 
 /** OpenSearch's description of an error. */
 export interface Cause {

@@ -1,8 +1,8 @@
 /** The documents of a pin in OpenSearch: its own, and one for each file, section and chunk. */
 import { hash } from 'node:crypto';
-import type { CidText } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { prefixOf } from '../../wire/reserved-keys.ts';
+import type { CidText } from '#base/brand.ts';
+import { prefixOf } from '#base/wire/reserved-keys.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { pinWordsOf } from '../pin-words.ts';
 import { packIn } from '../plan/packs.ts';
 import { type ResultKind, type Row, resultKinds, type Values } from '../plan/rows.ts';

@@ -1,6 +1,6 @@
 /** What the OpenSearch process does. Each call names the catalog's file, which may be replaced. */
-import type { CidText } from '../../base/brand.ts';
-import type { CallContext } from '../../system/call-server.ts';
+import type { CidText } from '#base/brand.ts';
+import type { CallContext } from '#base/system/call-server.ts';
 import type { FileQuery, TextPart, TextQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
 import { textPartOf } from '../plan/text-part.ts';

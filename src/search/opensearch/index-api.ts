@@ -1,6 +1,6 @@
 /** The cluster's index in OpenSearch: its name, its mapping, and the requests that it takes. */
-import type { LogIndex, Ms } from '../../base/brand.ts';
-import type { OpenSearchConfig } from '../../node/config/search-schema.ts';
+import type { LogIndex, Ms } from '#base/brand.ts';
+import type { OpenSearchConfig } from '#cluster/config/search-schema.ts';
 import { createBulk } from './bulk.ts';
 import { type Cause, type Client, type Request, reasonOf } from './client.ts';
 import type { Document } from './documents.ts';

@@ -1,5 +1,5 @@
 /** The entry point of the process that writes to OpenSearch and makes hits of its answers. */
-import { parentInput, serveParent } from '../../system/child-server.ts';
+import { parentInput, serveParent } from '#base/system/child-server.ts';
 import { createOpenSearchClient } from './client.ts';
 import { createEngine } from './engine.ts';
 import type { IndexSettings } from './index-api.ts';

@@ -2,10 +2,10 @@
  * Lets the OpenSearch process read packs, which only the agent can fetch. A child cannot call its
  * parent, so the agent keeps a call open that returns the next CID that is wanted.
  */
-import type { CidText } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import type { CallContext } from '../../system/call-server.ts';
-import type { Calls } from '../../system/caller.ts';
+import type { CidText } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import type { CallContext } from '#base/system/call-server.ts';
+import type { Calls } from '#base/system/caller.ts';
 import type { ReadPack } from '../packs/pack-store.ts';
 
 export interface RelayFunctions {

@@ -5,15 +5,15 @@
  */
 
 import { LRUCache } from 'lru-cache';
-import type { CidText, LogIndex, Ms, Term } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { plural } from '../../base/words.ts';
-import { workerFile } from '../../base/worker-file.ts';
-import type { RowName } from '../../catalog/index-changes.ts';
-import type { CatalogStore } from '../../store/api.ts';
-import { createChildService } from '../../system/child-service.ts';
-import { pause, withDeadline } from '../../system/deadline.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { CidText, LogIndex, Ms, Term } from '#base/brand.ts';
+import { errorText } from '#base/error.ts';
+import { createChildService } from '#base/system/child-service.ts';
+import { pause, withDeadline } from '#base/system/deadline.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
+import { plural } from '#base/words.ts';
+import { workerFile } from '#base/worker-file.ts';
+import type { RowName } from '#cluster/catalog/index/index-changes.ts';
+import type { CatalogStore } from '#cluster/log/api.ts';
 import type { IndexTotals, Problem } from '../api.ts';
 import type { FileEngine } from '../file-engine.ts';
 import type { ReadPack } from '../packs/pack-store.ts';

@@ -4,8 +4,8 @@
  * write has the leader's log index as its version, so a former leader cannot undo a later one's.
  */
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
-import type { CidText, LogIndex } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex } from '#base/brand.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { packIn } from '../plan/packs.ts';
 import type { Row } from '../plan/rows.ts';
 import type { StoredResults } from '../stored-results.ts';

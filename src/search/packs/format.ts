@@ -5,9 +5,9 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { z } from 'zod';
-import { AgentError, errorText } from '../../base/error.ts';
-import { firstIssues } from '../../base/first-issues.ts';
-import { briefly } from '../../wire/decode-checked.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { firstIssues } from '#base/first-issues.ts';
+import { briefly } from '#base/wire/encoding/decode-checked.ts';
 import type { PackedRow } from '../plan/packs.ts';
 
 const format = 1;

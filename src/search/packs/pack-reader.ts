@@ -1,17 +1,17 @@
 /** Reads the rows in packs in the order of their keys, together with those in the catalog. */
 
 import { LRUCache } from 'lru-cache';
-import type { CidText } from '../../base/brand.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
-import { pagesOf } from '../../system/pages.ts';
-import type { IndexType } from '../../wire/fields.ts';
+import type { CidText } from '#base/brand.ts';
+import { pagesOf } from '#base/system/pages.ts';
+import type { IndexType } from '#base/wire/fields.ts';
 import {
   above,
   indexingKinds,
   type PackedKind,
   packedKinds,
   prefixOf,
-} from '../../wire/reserved-keys.ts';
+} from '#base/wire/reserved-keys.ts';
+import type { IndexRecord } from '#cluster/catalog/index/query-index.ts';
 import type { RowReader } from '../jobs/row-reader.ts';
 import { byKey, charactersOf, keysIn, type PackedRow, packIn } from '../plan/packs.ts';
 import { cidIn, keyOf, type Row } from '../plan/rows.ts';

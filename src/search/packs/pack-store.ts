@@ -1,14 +1,14 @@
 /** Stores packs as pinned content, and reads them from any node that has them. */
 
 import { ReadableStream } from 'node:stream/web';
-import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import type { Copies } from '../../catalog/pin-request.ts';
-import { pinPut } from '../../catalog/pin-request.ts';
-import type { AddEntry, AddedItem, ContentReads } from '../../content/api.ts';
-import type { Plan } from '../../node/replica/commit.ts';
-import { withDeadline } from '../../system/deadline.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
+import type { Copies } from '#cluster/catalog/pins/pin-request.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { Plan } from '#cluster/replica/commit.ts';
+import type { AddEntry, AddedItem, ContentReads } from '#content/api.ts';
 import { type PackedRow, packNameOf } from '../plan/packs.ts';
 import { encodePack, packBytesMax } from './format.ts';
 

@@ -3,8 +3,8 @@
  * commits results only together with its job's row. So a change of that row fences the node that
  * had the job, and a plan made from an outdated state is refused.
  */
-import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText, Ms, PeerId, Term } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import {
   begunMarker,
   cidIn,

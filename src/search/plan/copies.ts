@@ -2,8 +2,8 @@
  * Orders the copies of a file: the hits with one path in pins of one name, as adding a folder again
  * leaves them. Such pins may also be unrelated, so a copy that reads differently is never dropped.
  */
-import type { Ms } from '../../base/brand.ts';
-import { temporaryName } from '../../wire/pin-kind.ts';
+import type { Ms } from '#base/brand.ts';
+import { temporaryName } from '#base/wire/files/pin-kind.ts';
 import type { FileQuery, Hit } from '../api.ts';
 
 type Copy = Pick<Hit, 'cid' | 'path' | 'pinName' | 'inName'>;

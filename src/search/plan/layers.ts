@@ -5,7 +5,7 @@
  * Stored rows therefore name the version in which a file was read, and the links of an unchanged
  * file are not resolved again when their target is added or removed.
  */
-import type { CidText } from '../../base/brand.ts';
+import type { CidText } from '#base/brand.ts';
 import type { PackedRow } from './packs.ts';
 import { cidIn, type Values } from './rows.ts';
 

@@ -1,6 +1,6 @@
 /** Names the nodes of the knowledge graph that indexing adds, and resolves links to them. */
 import { CID } from 'multiformats/cid';
-import type { CidText } from '../../base/brand.ts';
+import type { CidText } from '#base/brand.ts';
 
 /** A pin is its CID, and anything in it `CID/PATH`. */
 export const nodeOf = (cid: CidText, path: string): string =>

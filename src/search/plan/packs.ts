@@ -2,8 +2,8 @@
  * Divides rows into packs, and describes a pack for the catalog. Each pack has one row there,
  * `$bw/pack/SOURCE/CID`, and a pin with the name `$bw/pack/SOURCE`.
  */
-import type { CidText } from '../../base/brand.ts';
-import { type PackedKind, packedKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import type { CidText } from '#base/brand.ts';
+import { type PackedKind, packedKinds, prefixOf } from '#base/wire/reserved-keys.ts';
 import { cidIn, keyOf, type Row, type Values } from './rows.ts';
 
 export interface PackedRow {

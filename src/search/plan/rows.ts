@@ -3,17 +3,17 @@
  * `$bw/KIND/CID`, followed by the numbers of the file and of its parts. The same content always
  * gives the same keys, so work that is repeated replaces its earlier rows.
  */
-import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import {
   above,
   type IndexingKind,
   indexingKinds,
   type PackedKind,
   prefixOf,
-} from '../../wire/reserved-keys.ts';
-import type { RowKind } from '../../wire/row.ts';
-import { anyValue, defineRow } from '../../wire/row.ts';
+} from '#base/wire/reserved-keys.ts';
+import type { RowKind } from '#base/wire/row.ts';
+import { anyValue, defineRow } from '#base/wire/row.ts';
 
 /** Raise it when extraction changes, so that the leader has older content indexed again. */
 export const indexerVersion = 3;

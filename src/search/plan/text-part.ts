@@ -1,5 +1,5 @@
 /** Cuts the requested part out of the text that was extracted from a file. */
-import { AgentError } from '../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import type { TextPart, TextQuery } from '../api.ts';
 import { nodeOf } from './links.ts';
 

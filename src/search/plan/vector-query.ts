@@ -1,6 +1,6 @@
 /** Checks a query by a user's own vector. */
-import { AgentError } from '../../base/error.ts';
-import { isReserved } from '../../wire/reserved-keys.ts';
+import { AgentError } from '#base/error.ts';
+import { isReserved } from '#base/wire/reserved-keys.ts';
 import type { VectorQuery } from '../api.ts';
 import { defaultCollection, unitVector } from './vectors.ts';
 

@@ -3,7 +3,7 @@
  * Each has files of its own, so the requests for one file never overlap.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Prng } from '../../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { createFile, type FleetFile } from './files.ts';
 import type { Fleet } from './machines.ts';
 import type { Requests } from './requests.ts';

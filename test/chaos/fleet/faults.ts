@@ -2,7 +2,7 @@
 import { globSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Prng } from '../../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { until } from '../../e2e/ask.ts';
 import type { ChaosNode } from '../cluster.ts';
 import { contentPort, meshPort } from '../network.ts';

@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid';
 import { code as rawCode } from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { sha256 } from 'multiformats/hashes/sha2';
-import type { Prng } from '../../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { cidOfFile } from '../../e2e/folders.ts';
 import type { ChaosNode } from '../cluster.ts';
 import { type FileHistory, isClusterPinSince, type Step } from './rules.ts';

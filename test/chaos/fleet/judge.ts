@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { DaemonView } from '../../../src/daemons/api.ts';
+import type { DaemonView } from '#daemons/api.ts';
 import type { ChaosNode } from '../cluster.ts';
 import type { FleetFile } from './files.ts';
 import { type Fleet, isOk } from './machines.ts';

@@ -5,8 +5,8 @@
  */
 import { appendFileSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../../src/base/assert.ts';
-import { socketPathOf } from '../../../src/daemons/private-access.ts';
+import { present } from '#base/assert.ts';
+import { socketPathOf } from '#daemons/private-access.ts';
 import { daemonsFolder } from '../../daemons/binaries.ts';
 import { until } from '../../e2e/ask.ts';
 import { type Ended, runCommand } from '../../e2e/command.ts';

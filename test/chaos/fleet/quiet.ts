@@ -3,7 +3,7 @@
  * taken in, and its unpin must be followed. An election or a restart of a service may undo either,
  * so an attempt that met one promises nothing, and is repeated.
  */
-import type { Prng } from '../../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 import { until } from '../../e2e/ask.ts';
 import type { ClientsDeps } from './clients.ts';
 import { createFile, type FleetFile, record } from './files.ts';

@@ -6,8 +6,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { present } from '../../../src/base/assert.ts';
-import { createPrng } from '../../../src/base/prng.ts';
+import { present } from '#base/assert.ts';
+import { createPrng } from '#base/prng.ts';
 import { until } from '../../e2e/ask.ts';
 import { judgeLeaders } from '../checker.ts';
 import type { ChaosNode } from '../cluster.ts';

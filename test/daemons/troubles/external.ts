@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../../src/base/assert.ts';
+import { present } from '#base/assert.ts';
 import { apiPorts, daemonsOf, type Machines, type Target } from './machines.ts';
 
 export interface Operator {

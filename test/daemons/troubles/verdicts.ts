@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Status } from '../../../src/client/index.ts';
-import { daemonTitle } from '../../../src/wording/daemon-text.ts';
+import type { Status } from '#api/client/index.ts';
+import { daemonTitle } from '#base/wording/daemon-text.ts';
 import { addFile } from '../add-file.ts';
 import { daemonsOf, type Machines, type Target } from './machines.ts';
 

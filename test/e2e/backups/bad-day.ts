@@ -2,7 +2,7 @@
 import { globSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Name, Status } from '../../../src/client/index.ts';
+import type { Name, Status } from '#api/client/index.ts';
 import { bytesOf } from '../../conformance/content.ts';
 import { runsWholeTables } from '../../tables.ts';
 import { type Cluster, getJson } from '../cluster.ts';

@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import type { Name } from '../../../src/client/index.ts';
-import { verifyRecord } from '../../../src/content/ipns/records.ts';
+import type { Name } from '#api/client/index.ts';
+import { verifyRecord } from '#content/ipns/records.ts';
 import { type Cluster, getJson, until } from '../cluster.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
 

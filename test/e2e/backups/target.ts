@@ -2,7 +2,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import type { Status } from '../../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { bytesOf } from '../../conformance/content.ts';
 import { type Cluster, getJson } from '../cluster.ts';
 import { runCommand } from '../command.ts';

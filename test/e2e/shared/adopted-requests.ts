@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../../../src/client/index.ts';
+import { createClient } from '#api/client/index.ts';
 import { runCommand } from '../command.ts';
 import { cluster } from './cluster.ts';
 

@@ -2,8 +2,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { expect } from 'vitest';
-import { openOrInitRepository } from '../../../src/backup/repository.ts';
-import { openTarget } from '../../../src/backup/targets/open-target.ts';
+import { openOrInitRepository } from '#files/backup/repository.ts';
+import { openTarget } from '#files/backup/targets/open-target.ts';
 import { type Cluster, until } from '../cluster.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
 

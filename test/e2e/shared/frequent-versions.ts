@@ -2,7 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { runProgram } from '../../../src/cli/program.ts';
+import { runProgram } from '#cli/program.ts';
 import { fetchAsOwner } from '../owner.ts';
 import { send } from '../requests.ts';
 import { blocksOf, storedBlocks } from '../stored-blocks.ts';

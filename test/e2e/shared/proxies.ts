@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Status } from '../../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
 import { createCluster, freePorts, until } from '../cluster.ts';
 import { runCommand } from '../command.ts';
 import { send } from '../requests.ts';

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Client, createClient } from '../../../src/client/index.ts';
+import { type Client, createClient } from '#api/client/index.ts';
 import { until } from '../cluster.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
 import { nodeBinary } from '../program.ts';

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { execa } from 'execa';
 import { onTestFinished, type TestContext } from 'vitest';
-import { createS3Requests } from '../../../src/backup/targets/s3-requests.ts';
+import { createS3Requests } from '#files/backup/targets/s3-requests.ts';
 import { leaveOut } from '../../machine.ts';
 import { freePorts, until } from '../cluster.ts';
 

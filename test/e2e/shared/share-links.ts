@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unzipSync } from 'fflate';
 import { expect, test } from 'vitest';
-import type { ShareCreated } from '../../../src/client/index.ts';
+import type { ShareCreated } from '#api/client/index.ts';
 import { until } from '../ask.ts';
 import { type Ended, jsonOf, runCommand } from '../command.ts';
 import { fetchAsOwner } from '../owner.ts';

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { freeBytesOf } from '../../../src/system/disk-space.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
 import { startArchive } from '../../unit/fleet/filecoin/archive.ts';
 import { createPadding } from '../../unit/fleet/filecoin/snapshots.ts';
 import { exportSnapshot } from '../chain/chain.ts';

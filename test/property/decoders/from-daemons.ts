@@ -1,21 +1,21 @@
 /** Decoders of what the programs beside the agent answer and print. */
 
 import { Readable } from 'node:stream';
-import { hideCredentials } from '../../../src/base/secrets.ts';
-import { verifySnapshot } from '../../../src/content/formats/chain-snapshot.ts';
-import { classifyCluster } from '../../../src/daemons/cluster/home.ts';
-import * as cluster from '../../../src/daemons/cluster/rest.ts';
-import { type DaemonClient, readAnswer } from '../../../src/daemons/daemon-client.ts';
-import { exitReason } from '../../../src/daemons/exit-reason.ts';
-import { createKubo } from '../../../src/daemons/kubo/kubo.ts';
-import { probeKubo, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
-import { decodeExportMessage } from '../../../src/daemons/lotus/chain-export.ts';
-import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { probeHead, probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
-import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
-import { findNonceGaps } from '../../../src/daemons/lotus/nonce-gaps.ts';
-import { readMarks, readPeerIds, readUpgrades } from '../../../src/fleet/filecoin/chain-reader.ts';
-import { gpusOf } from '../../../src/health/gpu.ts';
+import { hideCredentials } from '#base/secrets.ts';
+import { gpusOf } from '#cluster/health/gpu.ts';
+import { verifySnapshot } from '#content/ipld/chain-snapshot.ts';
+import { classifyCluster } from '#daemons/cluster/home.ts';
+import * as cluster from '#daemons/cluster/rest.ts';
+import { type DaemonClient, readAnswer } from '#daemons/daemon-client.ts';
+import { exitReason } from '#daemons/exit-reason.ts';
+import { createKubo } from '#daemons/kubo/kubo.ts';
+import { probeKubo, takeStock } from '#daemons/kubo/kubo-rpc.ts';
+import { decodeExportMessage } from '#daemons/lotus/chain-export.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { probeHead, probeLotus, takeLotusStock } from '#daemons/lotus/lotus-probe.ts';
+import { createLotusRpc } from '#daemons/lotus/lotus-rpc.ts';
+import { findNonceGaps } from '#daemons/lotus/nonce-gaps.ts';
+import { readMarks, readPeerIds, readUpgrades } from '#fleet/filecoin/chain-reader.ts';
 import type { Decode, Decoders } from './decoder.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8');

@@ -5,35 +5,33 @@ import { crc32 } from 'node:zlib';
 import { CID } from 'multiformats/cid';
 import { create as digestOf } from 'multiformats/hashes/digest';
 import { z } from 'zod';
-import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { readCar } from '../../../src/content/formats/car-file.ts';
-import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
-import { linksOf } from '../../../src/content/formats/dag.ts';
-import { mendSizes } from '../../../src/content/formats/malformed/malformed-sizes.ts';
-import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
-import { decodeAnswers } from '../../../src/content/transfer/network/bitswap-messages.ts';
-import { decodeDhtAnswer } from '../../../src/content/transfer/network/dht-messages.ts';
-import { createSnapshotDonor } from '../../../src/content/transfer/snapshot-stream.ts';
-import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
-import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
-import { createFollower } from '../../../src/node/trust/succession.ts';
-import { rowsInPackText } from '../../../src/search/packs/format.ts';
-import { leftoversSchema } from '../../../src/wire/adoption-rows.ts';
-import { alertRelayAnswerSchema, alertRelaySchema } from '../../../src/wire/alert-message.ts';
-import { Daemon, DaemonList, DaemonLogs } from '../../../src/wire/answers/daemons.ts';
+import { Daemon, DaemonList, DaemonLogs } from '#base/wire/answers/daemons.ts';
+import { decodeEnvelope, decodeResult } from '#base/wire/cluster/command.ts';
+import { decodeChange, decodeConfiguration } from '#base/wire/cluster/configuration.ts';
+import { decodeMessage } from '#base/wire/cluster/consensus-message.ts';
 import {
-  possessionSchema,
-  retirementSchema,
-  revocationSchema,
-  successionSchema,
-} from '../../../src/wire/authority-statement.ts';
-import { decodeClaims, decodeStatement, grantSchema } from '../../../src/wire/certificate.ts';
-import { chainExportSchema, chainServesSchema } from '../../../src/wire/chain-report.ts';
-import { decodeEnvelope, decodeResult } from '../../../src/wire/command.ts';
-import { decodeChange, decodeConfiguration } from '../../../src/wire/configuration.ts';
-import { decodeMessage } from '../../../src/wire/consensus-message.ts';
-import { daemonRequestSchema } from '../../../src/wire/daemon-message.ts';
-import { fromCbor } from '../../../src/wire/decode-checked.ts';
+  decodeDifference,
+  decodeExchange,
+  decodeGossip,
+  decodeSignedRecord,
+  decodeSummary,
+} from '#base/wire/cluster/gossip.ts';
+import { readIndexWrites } from '#base/wire/cluster/index-write.ts';
+import {
+  decodeClashNotice,
+  decodeInstanceQuestion,
+  decodeInstanceStatement,
+} from '#base/wire/cluster/instance.ts';
+import {
+  decodeMdns,
+  encodeMdns,
+  type MdnsMessage,
+  mdnsSaltBytes,
+} from '#base/wire/cluster/mdns.ts';
+import * as nodeMessages from '#base/wire/cluster/node-message.ts';
+import { removalAnswerSchema, removalSchema } from '#base/wire/cluster/removal-message.ts';
+import { fromCbor } from '#base/wire/encoding/decode-checked.ts';
+import { createFrameDecoder, decodeCall } from '#base/wire/encoding/frame.ts';
 import {
   endUploadSchema,
   patchedSchema,
@@ -44,39 +42,46 @@ import {
   takeSchema,
   turnGrantedSchema,
   turnWantedSchema,
-} from '../../../src/wire/edit-protocol.ts';
-import * as enrolments from '../../../src/wire/enrolment.ts';
-import * as federationMessages from '../../../src/wire/federation-message.ts';
-import { createFrameDecoder, decodeCall } from '../../../src/wire/frame.ts';
-import {
-  decodeDifference,
-  decodeExchange,
-  decodeGossip,
-  decodeSignedRecord,
-  decodeSummary,
-} from '../../../src/wire/gossip.ts';
-import { readIndexWrites } from '../../../src/wire/index-write.ts';
-import { indexerAnswerSchema } from '../../../src/wire/indexer-message.ts';
-import {
-  decodeClashNotice,
-  decodeInstanceQuestion,
-  decodeInstanceStatement,
-} from '../../../src/wire/instance.ts';
-import { decodeJoinToken, tokenPrefix } from '../../../src/wire/join-token.ts';
-import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
-import { decodeMemberAnswer, memberQuestionSchema } from '../../../src/wire/member-question.ts';
-import * as nodeMessages from '../../../src/wire/node-message.ts';
-import * as operationMessages from '../../../src/wire/operation-message.ts';
-import { relayAnswerSchema, relaySchema } from '../../../src/wire/relay-message.ts';
-import { removalAnswerSchema, removalSchema } from '../../../src/wire/removal-message.ts';
-import * as searchMessages from '../../../src/wire/search-message.ts';
+} from '#base/wire/files/edit-protocol.ts';
+import { alertRelayAnswerSchema, alertRelaySchema } from '#base/wire/fleet/alert-message.ts';
+import { chainExportSchema, chainServesSchema } from '#base/wire/fleet/chain-report.ts';
+import { daemonRequestSchema } from '#base/wire/fleet/daemon-message.ts';
+import * as federationMessages from '#base/wire/fleet/federation-message.ts';
+import { decodeMemberAnswer, memberQuestionSchema } from '#base/wire/fleet/member-question.ts';
+import * as operationMessages from '#base/wire/fleet/operation-message.ts';
 import {
   blocksAtSchema,
   blocksWantedSchema,
   snapshotNameSchema,
   snapshotOfferSchema,
-} from '../../../src/wire/snapshot-message.ts';
-import { upkeepRequestSchema } from '../../../src/wire/upkeep-message.ts';
+} from '#base/wire/fleet/snapshot-message.ts';
+import { leftoversSchema } from '#base/wire/replication/adoption-rows.ts';
+import { relayAnswerSchema, relaySchema } from '#base/wire/replication/relay-message.ts';
+import { upkeepRequestSchema } from '#base/wire/replication/upkeep-message.ts';
+import { indexerAnswerSchema } from '#base/wire/search/indexer-message.ts';
+import * as searchMessages from '#base/wire/search/search-message.ts';
+import {
+  possessionSchema,
+  retirementSchema,
+  revocationSchema,
+  successionSchema,
+} from '#base/wire/trust/authority-statement.ts';
+import { decodeClaims, decodeStatement, grantSchema } from '#base/wire/trust/certificate.ts';
+import * as enrolments from '#base/wire/trust/enrolment.ts';
+import { decodeJoinToken, tokenPrefix } from '#base/wire/trust/join-token.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { decodeSnapshotHeader } from '#cluster/replica/snapshot-transfer.ts';
+import { createFollower } from '#cluster/trust/succession.ts';
+import { readCar } from '#content/ipld/car-file.ts';
+import { dagPbCode } from '#content/ipld/cid-text.ts';
+import { linksOf } from '#content/ipld/dag.ts';
+import { mendSizes } from '#content/ipld/malformed/malformed-sizes.ts';
+import { usualShardLinks } from '#content/ipld/usual-links.ts';
+import { decodeAnswers } from '#content/transfer/network/bitswap-messages.ts';
+import { decodeDhtAnswer } from '#content/transfer/network/dht-messages.ts';
+import { createSnapshotDonor } from '#content/transfer/snapshot-stream.ts';
+import * as contentFrames from '#content/transfer/tls/frames.ts';
+import { rowsInPackText } from '#search/packs/format.ts';
 import type { Decoders } from './decoder.ts';
 
 const { decodeNodeMessage } = nodeMessages;

@@ -3,7 +3,7 @@
  * where they are CBOR or JSON, with other values in them, up to lists and depths that nobody sends.
  */
 import { decode as decodeCbor, encode as encodeCbor } from 'cborg';
-import type { Prng } from '../../../src/base/prng.ts';
+import type { Prng } from '#base/prng.ts';
 
 /** Bytes that were understood: a value, and how it is written. */
 interface Structured {

@@ -1,7 +1,7 @@
 /** What released versions said and wrote, as `test/fixtures/formats` has it, by its decoder. */
 import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readSnapshot } from '../../../src/store/snapshot-file.ts';
+import { readSnapshot } from '#cluster/log/snapshot-file.ts';
 
 const folder = join(import.meta.dirname, '../../fixtures/formats');
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createService, inOrder, type Part, started, together } from '../../../src/agent/parts.ts';
+import { createService, inOrder, type Part, started, together } from '#agent/parts.ts';
 
 function recorder(): { calls: string[]; part: (name: string) => Part } {
   const calls: string[] = [];

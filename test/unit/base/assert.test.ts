@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { assert, InvariantError, present, unreachable } from '../../../src/base/assert.ts';
+import { assert, InvariantError, present, unreachable } from '#base/assert.ts';
 
 test('assert throws its message, and only for falsy values', () => {
   for (const fine of [true, 1, 'a', {}, []]) expect(() => assert(fine, 'x')).not.toThrow();

@@ -1,11 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  AgentError,
-  asAgentError,
-  errorText,
-  systemCode,
-  withoutCode,
-} from '../../../src/base/error.ts';
+import { AgentError, asAgentError, errorText, systemCode, withoutCode } from '#base/error.ts';
 
 test('an AgentError is passed on unchanged', () => {
   const error = new AgentError('conflict', 'is at version 4');

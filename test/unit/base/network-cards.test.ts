@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { addressesForOthers, byUseToOthers } from '../../../src/base/network-cards.ts';
+import { addressesForOthers, byUseToOthers } from '#base/network-cards.ts';
 
 const card = (address: string, internal = false) => ({ address, internal });
 const cards = {

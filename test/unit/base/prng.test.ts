@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createPrng } from '../../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 
 const draws = (seed: number, count: number): number[] => {
   const prng = createPrng(seed);

@@ -1,11 +1,6 @@
 /** Credentials in URLs are hidden, whatever stands around them, and nothing else is. */
 import { expect, test } from 'vitest';
-import {
-  hideCredentials,
-  hideQuoted,
-  hideUrlSecrets,
-  secretsIn,
-} from '../../../src/base/secrets.ts';
+import { hideCredentials, hideQuoted, hideUrlSecrets, secretsIn } from '#base/secrets.ts';
 
 test.each([
   ['from http://bellwether:t0k-en_1@127.0.0.1:9099/x', 'from http://***@127.0.0.1:9099/x'],

@@ -1,6 +1,6 @@
 /** The suggestions for misspelt names. */
 import { expect, test } from 'vitest';
-import { didYouMean } from '../../../src/base/suggest.ts';
+import { didYouMean } from '#base/suggest.ts';
 
 test.each([
   ['mastr-2', '; did you mean master-2?'],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { listenAddresses, tcpAddress } from '../../../src/base/tcp-address.ts';
+import { listenAddresses, tcpAddress } from '#base/tcp-address.ts';
 
 test.each([
   ['0.0.0.0', '/ip4/0.0.0.0/tcp/9096'],

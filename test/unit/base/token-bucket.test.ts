@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { refill } from '../../../src/base/token-bucket.ts';
+import { refill } from '#base/token-bucket.ts';
 
 test('one token returns after each pause, and a fraction of one before that', () => {
   const allowance = { left: 1, countedMs: 1000 };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseDuration, parseSize } from '../../../src/base/units.ts';
+import { parseDuration, parseSize } from '#base/units.ts';
 
 test.each([
   ['500ms', 500],

@@ -1,6 +1,6 @@
 /** How a message is shortened. */
 import { expect, test } from 'vitest';
-import { clipped } from '../../../src/base/words.ts';
+import { clipped } from '#base/words.ts';
 
 test.each([
   ['it is tried again', 17, 'it is tried again'],

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { writeFileWhole } from '../../../src/cli/local-tree.ts';
+import { writeFileWhole } from '#cli/local-tree.ts';
 
 let dir = '';
 beforeEach(() => {

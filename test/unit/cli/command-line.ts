@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Io } from '../../../src/cli/io.ts';
-import { runProgram } from '../../../src/cli/program.ts';
-import { createHttpServer } from '../../../src/http/server/server.ts';
-import { createTestAgent, token } from '../http/test-agent.ts';
+import { createHttpServer } from '#api/http/server/server.ts';
+import type { Io } from '#cli/io.ts';
+import { runProgram } from '#cli/program.ts';
+import { createTestAgent, token } from '../api/http/test-agent.ts';
 
 export function scratchHome() {
   const home = mkdtempSync(join(tmpdir(), 'bellwether-input-'));

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { processIo } from '../../../src/cli/io.ts';
-import { createProgram } from '../../../src/cli/program.ts';
+import { processIo } from '#cli/io.ts';
+import { createProgram } from '#cli/program.ts';
 
 test('each command and alias is the same alone as among all others', async () => {
   const commandsFor = async (word?: string) =>

@@ -4,9 +4,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import { clientOf, folderToken, reportError } from '../../../src/cli/connection.ts';
-import { processIo } from '../../../src/cli/io.ts';
+import { AgentError } from '#base/error.ts';
+import { clientOf, folderToken, reportError } from '#cli/connection.ts';
+import { processIo } from '#cli/io.ts';
 import { needs } from '../../machine.ts';
 import { scratchHome } from './command-line.ts';
 

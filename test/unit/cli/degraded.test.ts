@@ -1,6 +1,6 @@
 /** What a command says on a node that has no quorum. */
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { commandLine } from './command-line.ts';
 
 test('a refused change is followed by the incident', async () => {

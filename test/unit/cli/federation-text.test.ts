@@ -1,6 +1,6 @@
 /** What `status` says when ipfs-cluster lags. */
 import { expect, test } from 'vitest';
-import { federationLines } from '../../../src/cli/federation-text.ts';
+import { federationLines } from '#cli/federation-text.ts';
 
 const mirror = { state: 'mirroring', code: null, detail: null, pins: 9, queued: 0 } as const;
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { everyday, lookAlikes, topics } from '../../../src/cli/help-texts.ts';
-import { processIo } from '../../../src/cli/io.ts';
-import { createProgram } from '../../../src/cli/program.ts';
+import { everyday, lookAlikes, topics } from '#cli/help-texts.ts';
+import { processIo } from '#cli/io.ts';
+import { createProgram } from '#cli/program.ts';
 import { scratchHome } from './command-line.ts';
 
 const names = (await createProgram(processIo, () => undefined)).commands

@@ -5,9 +5,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createHttpServer } from '../../../src/http/server/server.ts';
-import { loadConfig } from '../../../src/node/config/config.ts';
-import { createTestAgent, token } from '../http/test-agent.ts';
+import { createHttpServer } from '#api/http/server/server.ts';
+import { loadConfig } from '#cluster/config/config.ts';
+import { createTestAgent, token } from '../api/http/test-agent.ts';
 
 const dockerfile = readFileSync(new URL('../../../Dockerfile', import.meta.url), 'utf8');
 const settings = /^ENV (.*)$/m.exec(dockerfile)?.[1] ?? '';

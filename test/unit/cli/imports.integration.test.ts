@@ -7,9 +7,9 @@ import { encode as encodePb } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, test } from 'vitest';
-import { carHeader, sectionHead } from '../../../src/content/formats/car-file.ts';
+import { carHeader, sectionHead } from '#content/ipld/car-file.ts';
+import { token, useCopyWaits, useEngine } from '../api/http/test-agent.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { token, useCopyWaits, useEngine } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const place = await createEnginePlace();

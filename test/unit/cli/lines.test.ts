@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { linesOf } from '../../../src/cli/lines.ts';
+import { linesOf } from '#cli/lines.ts';
 
 const read = async (...chunks: Buffer[]) =>
   (await Readable.from(linesOf(Readable.from(chunks), 10)).toArray()).map(

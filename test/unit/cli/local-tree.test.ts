@@ -9,10 +9,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
-import { localTreeOf } from '../../../src/cli/local-tree.ts';
-import { upload } from '../../../src/cli/upload.ts';
-import { connect } from '../../../src/client/connect.ts';
-import { token } from '../http/test-agent.ts';
+import { connect } from '#api/client/connect.ts';
+import { localTreeOf } from '#cli/local-tree.ts';
+import { upload } from '#cli/upload.ts';
+import { token } from '../api/http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 /** Adds `what`, and calls `change` with the path of `site/a.bin` once its first bytes are read. */

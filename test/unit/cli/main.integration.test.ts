@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test, vi } from 'vitest';
-import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
-import { writeCredentials } from '../../../src/node/trust/credentials.ts';
-import { encodeJoinToken } from '../../../src/wire/join-token.ts';
+import { encodeJoinToken } from '#base/wire/trust/join-token.ts';
+import { openDataFolder } from '#cluster/datadir/data-folder.ts';
+import { writeCredentials } from '#cluster/trust/credentials.ts';
 import { needs } from '../../machine.ts';
-import { certify, clusterId, pair } from '../node/credentials.ts';
+import { certify, clusterId, pair } from '../cluster/node/credentials.ts';
 
 const program = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url));
 const tokenOf = (cluster: string): string =>

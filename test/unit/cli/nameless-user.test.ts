@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { userAtHost } from '../../../src/cli/commands/operation.ts';
-import { lockDemo } from '../../../src/cli/demo/workspace.ts';
+import { userAtHost } from '#cli/commands/operation.ts';
+import { lockDemo } from '#cli/demo/workspace.ts';
 
 vi.mock('node:os', async (original) => ({
   ...(await original<typeof import('node:os')>()),

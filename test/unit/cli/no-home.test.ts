@@ -1,6 +1,6 @@
 /** A user with neither $HOME nor an entry in /etc/passwd. */
 import { expect, test, vi } from 'vitest';
-import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
+import { openDataFolder } from '#cluster/datadir/data-folder.ts';
 import { commandLine, scratchHome } from './command-line.ts';
 
 vi.mock('node:os', async (original) => ({

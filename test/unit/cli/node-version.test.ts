@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { nodeRefusal, platformRefusal } from '../../../src/cli/node-version.ts';
+import { nodeRefusal, platformRefusal } from '#cli/node-version.ts';
 
 test.each([
   ['20.20.2', false],

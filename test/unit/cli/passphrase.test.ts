@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openOrInitRepository } from '../../../src/backup/repository.ts';
-import { openTarget } from '../../../src/backup/targets/open-target.ts';
-import { withRepository } from '../../../src/cli/backup/target-options.ts';
-import type { Io } from '../../../src/cli/io.ts';
-import { normalised, spellingsOf } from '../../../src/cli/passphrase.ts';
+import { withRepository } from '#cli/backup/target-options.ts';
+import type { Io } from '#cli/io.ts';
+import { normalised, spellingsOf } from '#cli/passphrase.ts';
+import { openOrInitRepository } from '#files/backup/repository.ts';
+import { openTarget } from '#files/backup/targets/open-target.ts';
 import { scratchHome } from './command-line.ts';
 
 const words = 'grüne Wiese 42';

@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { pinItems } from '../../../src/cli/pin-import.ts';
-import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
-import { holdOf, wrapperOf } from '../../../src/daemons/kubo/agent-pins.ts';
+import { pinItems } from '#cli/pin-import.ts';
+import { readPinLine } from '#cli/pin-lists/entry.ts';
+import { holdOf, wrapperOf } from '#daemons/kubo/agent-pins.ts';
 import { commandLine } from './command-line.ts';
 
 const cid = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';

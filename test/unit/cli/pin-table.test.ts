@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { pinItems } from '../../../src/cli/pin-import.ts';
+import { pinItems } from '#cli/pin-import.ts';
 
 const cid = 'QmUB9Nr7RpqNYQpyh4W9r3RQNttiPQ6BQ9iQLkw9LztJFz';
 const read = (column: string, cell: string) =>

@@ -13,12 +13,12 @@ import {
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
-import { localTreeOf } from '../../../src/cli/local-tree.ts';
-import { stampOf } from '../../../src/cli/sync/file-table.ts';
-import { writeTar } from '../../../src/content/formats/tar-folder.ts';
+import { localTreeOf } from '#cli/local-tree.ts';
+import { stampOf } from '#cli/sync/file-table.ts';
+import { writeTar } from '#content/ipld/tar-folder.ts';
+import { token } from '../api/http/test-agent.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { token } from '../http/test-agent.ts';
-import { useNodes } from '../names/cluster.ts';
+import { useNodes } from '../files/names/cluster.ts';
 import { scratchHome } from './command-line.ts';
 
 const nodeOf = useNodes();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { programText } from '../../../src/cli/program-name.ts';
+import { programText } from '#cli/program-name.ts';
 
 test.each([
   ['a checkout', '/home/me/flock/dist/bellwether.mjs', 'node dist/bellwether.mjs'],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { hitsText, indexingText } from '../../../src/cli/commands/search.ts';
-import type { IndexingReport } from '../../../src/client/index.ts';
+import type { IndexingReport } from '#api/client/index.ts';
+import { hitsText, indexingText } from '#cli/commands/search.ts';
 
 test('a snippet is printed without its joiners, and cannot control the terminal', () => {
   const file = { cid: 'C', path: '', name: 'a', pinName: 'a', mediaType: null };

@@ -10,7 +10,7 @@ import {
   isStartedAgain,
   type Service,
   unitText,
-} from '../../../src/cli/service-unit.ts';
+} from '#cli/service-unit.ts';
 
 const program = ['/opt/100%/node', '/opt/bellwether.mjs'];
 const unitOf = (more: Partial<Service>): string[] =>

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { checkUser, giveFolder } from '../../../src/cli/service-user.ts';
+import { checkUser, giveFolder } from '#cli/service-user.ts';
 
 let root: string;
 let data: string;

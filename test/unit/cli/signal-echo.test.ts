@@ -1,6 +1,6 @@
 /** One signal counts once, also if it is delivered twice. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { withoutEchoes } from '../../../src/cli/signal-echo.ts';
+import { withoutEchoes } from '#cli/signal-echo.ts';
 
 test.each([
   ['an echo is dropped', [0, 5], [0]],

@@ -1,7 +1,7 @@
 /** The states of `status --check`. */
 import { expect, test } from 'vitest';
-import { checkLine, checkOf } from '../../../src/cli/status-check.ts';
-import type { Status } from '../../../src/client/index.ts';
+import type { Status } from '#api/client/index.ts';
+import { checkLine, checkOf } from '#cli/status-check.ts';
 
 function lineOf(severities: string[], degradedReason: string | null = null): string {
   const incidents = severities.map((severity) => ({ severity, text: 'a | b\nc' }));

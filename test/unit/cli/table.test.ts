@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ageOf, sizeOf, tableOf } from '../../../src/cli/table.ts';
+import { ageOf, sizeOf, tableOf } from '#cli/table.ts';
 
 test.each([
   [null, '-'],

@@ -1,14 +1,14 @@
 /** Help, tables, sentences and progress on a narrow terminal, and what people type by guessing. */
 import type { Command } from 'commander';
 import { afterEach, expect, test } from 'vitest';
-import { hitsText } from '../../../src/cli/commands/search.ts';
-import { findingsText } from '../../../src/cli/doctor/doctor-command.ts';
-import { processIo } from '../../../src/cli/io.ts';
-import { createProgram } from '../../../src/cli/program.ts';
-import { progressLine } from '../../../src/cli/progress.ts';
-import { tableOf } from '../../../src/cli/table.ts';
-import { paint, useTerminalOf, widthOf, wrapText } from '../../../src/cli/terminal.ts';
-import { version } from '../../../src/system/version.ts';
+import { version } from '#base/system/version.ts';
+import { hitsText } from '#cli/commands/search.ts';
+import { findingsText } from '#cli/doctor/doctor-command.ts';
+import { processIo } from '#cli/io.ts';
+import { createProgram } from '#cli/program.ts';
+import { progressLine } from '#cli/progress.ts';
+import { tableOf } from '#cli/table.ts';
+import { paint, useTerminalOf, widthOf, wrapText } from '#cli/terminal.ts';
 import { commandLine, scratchHome } from './command-line.ts';
 
 const cid = 'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku';

@@ -2,10 +2,10 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { durationMs, durationMsOrNever, waitMs } from '../../../src/cli/option-values.ts';
-import { recordAgentUrl } from '../../../src/node/datadir/agent-url.ts';
-import { encodeJoinToken } from '../../../src/wire/join-token.ts';
-import { token } from '../http/test-agent.ts';
+import { encodeJoinToken } from '#base/wire/trust/join-token.ts';
+import { durationMs, durationMsOrNever, waitMs } from '#cli/option-values.ts';
+import { recordAgentUrl } from '#cluster/datadir/agent-url.ts';
+import { token } from '../api/http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const failed = (code: number, text: string) => ({ code, err: expect.stringContaining(text) });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { walletLines } from '../../../src/cli/wallet-lines.ts';
+import { walletLines } from '#cli/wallet-lines.ts';
 
 const two = [
   { address: 'f01', balance: '2.5 FIL', default: false },

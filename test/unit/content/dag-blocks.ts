@@ -5,7 +5,7 @@ import { encode, prepare } from '@ipld/dag-pb';
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
-import { dagPbCode, rawCode } from '../../../src/content/formats/cid-text.ts';
+import { dagPbCode, rawCode } from '#content/ipld/cid-text.ts';
 import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
 
 export interface Block {

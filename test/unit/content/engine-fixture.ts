@@ -6,17 +6,17 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
-import type { ContentEngine, Damage, PinStatus } from '../../../src/content/api.ts';
-import { openContentService } from '../../../src/content/content-service.ts';
-import type { ContentService } from '../../../src/content/service-api.ts';
-import type { EmbeddedOptions } from '../../../src/content/stores/options.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import type { ContentEngine, Damage, PinStatus } from '#content/api.ts';
+import { openContentService } from '#content/content-service.ts';
+import type { ContentService } from '#content/service-api.ts';
+import type { EmbeddedOptions } from '#content/stores/options.ts';
 import {
   createEmbeddedEngine,
   type EngineEvent,
   spawnContentWorker,
-} from '../../../src/content/thread/embedded-engine.ts';
-import type { RefusedPeer } from '../../../src/content/transfer/transport.ts';
-import type { Provider } from '../../../src/wire/provider.ts';
+} from '#content/thread/embedded-engine.ts';
+import type { RefusedPeer } from '#content/transfer/transport.ts';
 import { listingOf } from '../../conformance/content.ts';
 
 export interface Open {

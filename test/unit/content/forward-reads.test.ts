@@ -2,8 +2,8 @@
 import { text } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { ContentReads } from '../../../src/content/api.ts';
-import { forwardReads } from '../../../src/content/forward-reads.ts';
+import type { ContentReads } from '#content/api.ts';
+import { forwardReads } from '#content/forward-reads.ts';
 
 test('reads wait until the engine is ready, and keep their arguments', async () => {
   const asked: unknown[] = [];

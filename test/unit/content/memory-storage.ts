@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { present } from '../../../src/base/assert.ts';
-import { blockKey } from '../../../src/content/formats/cid-text.ts';
-import { openStorage } from '../../../src/content/pins/content-storage.ts';
-import { createVerifiedBlocks } from '../../../src/content/pins/verified-blocks.ts';
-import { contradictions } from '../../../src/content/stores/content-schema.ts';
-import type { BlockFiles } from '../../../src/content/stores/embedded/block-files.ts';
+import { present } from '#base/assert.ts';
+import { openStorage } from '#content/copies/content-storage.ts';
+import { createVerifiedBlocks } from '#content/copies/verified-blocks.ts';
+import { blockKey } from '#content/ipld/cid-text.ts';
+import { contradictions } from '#content/stores/content-schema.ts';
+import type { BlockFiles } from '#content/stores/embedded/block-files.ts';
 import type { Block } from './dag-blocks.ts';
 import { completeDag } from './stored-pins.ts';
 

@@ -1,7 +1,7 @@
 /** After a change of engine, an old copy goes only once the new one is read back. */
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type OldStore, withMove } from '../../../src/content/move-copies.ts';
-import type { ContentService } from '../../../src/content/service-api.ts';
+import { type OldStore, withMove } from '#content/move-copies.ts';
+import type { ContentService } from '#content/service-api.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 

@@ -1,16 +1,11 @@
 /** The work and the memory of a read are bounded, whatever the shape of its DAG. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { present } from '../../../src/base/assert.ts';
-import type { Span } from '../../../src/content/api.ts';
-import { blockKey } from '../../../src/content/formats/cid-text.ts';
-import { createReadMemory } from '../../../src/content/formats/read-memory.ts';
-import { carStream } from '../../../src/content/formats/scoped-car.ts';
-import {
-  createSharedByReads,
-  listTree,
-  type ReadDeps,
-  readFile,
-} from '../../../src/content/reads.ts';
+import { present } from '#base/assert.ts';
+import type { Span } from '#content/api.ts';
+import { blockKey } from '#content/ipld/cid-text.ts';
+import { createReadMemory } from '#content/ipld/read-memory.ts';
+import { carStream } from '#content/ipld/scoped-car.ts';
+import { createSharedByReads, listTree, type ReadDeps, readFile } from '#content/reads.ts';
 import { listingOf, readAll } from '../../conformance/content.ts';
 import { type Block, fileBlock, folderBlock, rawBlock, shardBlock, stacked } from './dag-blocks.ts';
 

@@ -4,12 +4,12 @@ import { fixedSize } from 'ipfs-unixfs-importer/chunker';
 import { balanced } from 'ipfs-unixfs-importer/layout';
 import type { CID } from 'multiformats/cid';
 import { afterEach, expect, test, vi } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import { type BlockKey, blockKey, cidText } from '../../../src/content/formats/cid-text.ts';
-import type { VerifiedBlocks } from '../../../src/content/pins/verified-blocks.ts';
-import { createSharedByReads, readFile } from '../../../src/content/reads.ts';
-import type { BlockStore } from '../../../src/content/stores/block-store.ts';
-import type { BlockExchange } from '../../../src/content/transfer/block-exchange.ts';
+import { AgentError } from '#base/error.ts';
+import type { VerifiedBlocks } from '#content/copies/verified-blocks.ts';
+import { type BlockKey, blockKey, cidText } from '#content/ipld/cid-text.ts';
+import { createSharedByReads, readFile } from '#content/reads.ts';
+import type { BlockStore } from '#content/stores/block-store.ts';
+import type { BlockExchange } from '#content/transfer/block-exchange.ts';
 import { bytesOf, readAll } from '../../conformance/content.ts';
 
 /**

@@ -1,11 +1,11 @@
 /** Completes pins whose blocks a test has put into a store. */
 import type { CID } from 'multiformats/cid';
-import { present } from '../../../src/base/assert.ts';
-import { rawCode } from '../../../src/content/formats/cid-text.ts';
-import { type TraceDeps, traceDag } from '../../../src/content/pins/dag-trace.ts';
-import { createPinTable, type PinTable } from '../../../src/content/pins/pin-table.ts';
-import { type BlockLinks, createBlockLinks } from '../../../src/content/stores/block-links.ts';
-import type { ContentDb } from '../../../src/content/stores/content-db.ts';
+import { present } from '#base/assert.ts';
+import { type TraceDeps, traceDag } from '#content/copies/dag-trace.ts';
+import { createPinTable, type PinTable } from '#content/copies/pin-table.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
+import { type BlockLinks, createBlockLinks } from '#content/stores/block-links.ts';
+import type { ContentDb } from '#content/stores/content-db.ts';
 
 export function tablesOf(db: ContentDb) {
   const links = createBlockLinks(db);

@@ -1,6 +1,6 @@
 /** What is told of a daemon that ended: its last words without the noise around them, its cause. */
 import { expect, test } from 'vitest';
-import { causeInText, causeOfExit, lastOutput } from '../../../src/daemons/cause.ts';
+import { causeInText, causeOfExit, lastOutput } from '#daemons/cause.ts';
 
 test('the last line counts, blank ones do not', () => {
   expect(lastOutput(['one', 'Error: it does not want to', '', ' '])).toBe(

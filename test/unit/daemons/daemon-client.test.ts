@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { z } from 'zod';
-import { createDaemonClient, type DaemonClient } from '../../../src/daemons/daemon-client.ts';
+import { createDaemonClient, type DaemonClient } from '#daemons/daemon-client.ts';
 
 const pin = z.object({ Cid: z.string() });
 const list = [{ Cid: 'a' }, { Cid: 'b' }, { Cid: 'c' }];

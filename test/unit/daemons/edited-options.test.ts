@@ -1,7 +1,7 @@
 /** Which edits of the configuration file a daemon's next start takes. */
 import { expect, test, vi } from 'vitest';
-import { followEditedOptions } from '../../../src/daemons/edited-options.ts';
-import type { DaemonOptions } from '../../../src/daemons/options.ts';
+import { followEditedOptions } from '#daemons/edited-options.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 
 const first = { mode: 'managed', privateNetwork: true, settings: { a: 1 } } as const;
 const second = { ...first, settings: { a: 2 } };

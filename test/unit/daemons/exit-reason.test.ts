@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { exitReason } from '../../../src/daemons/exit-reason.ts';
-import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { createOutputLog, type OutputLog } from '../../../src/daemons/output-log.ts';
+import { exitReason } from '#daemons/exit-reason.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { createOutputLog, type OutputLog } from '#daemons/output-log.ts';
 
 function outputOf(text: string): OutputLog {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-output-'));

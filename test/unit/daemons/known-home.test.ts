@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { checkHome, rememberHome } from '../../../src/daemons/known-home.ts';
+import { checkHome, rememberHome } from '#daemons/known-home.ts';
 
 let runFolder: string;
 beforeEach(() => {

@@ -1,12 +1,8 @@
 /** What a start wants in kubo's configuration, and what it leaves as a person wrote it. */
 import { expect, test } from 'vitest';
-import {
-  type KuboConfig,
-  wantedConfig,
-  withSwarmPort,
-} from '../../../src/daemons/kubo/kubo-config.ts';
-import type { DaemonOptions } from '../../../src/daemons/options.ts';
-import { onCards } from '../mesh/network.ts';
+import { type KuboConfig, wantedConfig, withSwarmPort } from '#daemons/kubo/kubo-config.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
+import { onCards } from '../cluster/mesh/network.ts';
 
 const made = {
   Identity: { PeerID: 'p' },

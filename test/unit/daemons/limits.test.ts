@@ -1,6 +1,6 @@
 /** Limits of a daemon: what the kernel is asked for, what only the daemon is told, what is hit. */
 import { expect, test } from 'vitest';
-import { limitHitBy, limitsOf, machineOf, processorsIn } from '../../../src/daemons/limits.ts';
+import { limitHitBy, limitsOf, machineOf, processorsIn } from '#daemons/limits.ts';
 import { needs } from '../../machine.ts';
 
 const machine = { processors: [0, 1, 2, 3], pins: true };

@@ -3,17 +3,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createPrng } from '../../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
 import {
   createDaemons,
   type Daemons,
   type DaemonsDeps,
   supervisionPolicyOf,
-} from '../../../src/daemons/local-daemons.ts';
-import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { createSupervisor } from '../../../src/daemons/supervise/supervisor.ts';
-import { timeoutsOf } from '../../../src/daemons/timeouts.ts';
-import { createSystemClock } from '../../../src/system/system-clock.ts';
+} from '#daemons/local-daemons.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { createSupervisor } from '#daemons/supervise/supervisor.ts';
+import { timeoutsOf } from '#daemons/timeouts.ts';
 
 let dataFolder: string;
 let daemons: Daemons | null = null;

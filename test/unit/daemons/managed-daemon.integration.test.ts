@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createPrng } from '../../../src/base/prng.ts';
-import type { DaemonAdapter } from '../../../src/daemons/api.ts';
-import { createManagedDaemon, type ManagedDaemon } from '../../../src/daemons/managed-daemon.ts';
-import type { SupervisePolicy } from '../../../src/daemons/supervise/api.ts';
-import { createSystemClock } from '../../../src/system/system-clock.ts';
+import { createPrng } from '#base/prng.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { DaemonAdapter } from '#daemons/api.ts';
+import { createManagedDaemon, type ManagedDaemon } from '#daemons/managed-daemon.ts';
+import type { SupervisePolicy } from '#daemons/supervise/api.ts';
 import { needs } from '../../machine.ts';
 
 const policy: SupervisePolicy = {

@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { createPortReservations } from '../../../src/daemons/port-reservations.ts';
-import { choosePorts, type PortRequests } from '../../../src/daemons/ports.ts';
+import { createPortReservations } from '#daemons/port-reservations.ts';
+import { choosePorts, type PortRequests } from '#daemons/ports.ts';
 import { leaveOut, needs } from '../../machine.ts';
 
 const servers: Server[] = [];

@@ -3,11 +3,7 @@ import { chmodSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import {
-  credentialsFileIn,
-  ensureCredentials,
-  socketPathOf,
-} from '../../../src/daemons/private-access.ts';
+import { credentialsFileIn, ensureCredentials, socketPathOf } from '#daemons/private-access.ts';
 import { scratchHome } from '../cli/command-line.ts';
 
 test.each(['x'.repeat(120), 'a,b'])(

@@ -17,15 +17,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { causeInText } from '../../../src/daemons/cause.ts';
-import { createOutputLog, outputBytesMax } from '../../../src/daemons/output-log.ts';
-import { diskWork, findProcesses, isAlive, outlives } from '../../../src/daemons/proc.ts';
-import {
-  adoptProcess,
-  type DaemonProcess,
-  launchProcess,
-  noteFor,
-} from '../../../src/daemons/process.ts';
+import { causeInText } from '#daemons/cause.ts';
+import { createOutputLog, outputBytesMax } from '#daemons/output-log.ts';
+import { diskWork, findProcesses, isAlive, outlives } from '#daemons/proc.ts';
+import { adoptProcess, type DaemonProcess, launchProcess, noteFor } from '#daemons/process.ts';
 import { needs } from '../../machine.ts';
 
 const started: DaemonProcess[] = [];

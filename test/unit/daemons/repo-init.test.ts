@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makeHome } from '../../../src/daemons/repo-init.ts';
+import { makeHome } from '#daemons/repo-init.ts';
 
 let home: string;
 beforeEach(() => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { modeOfRole } from '../../../src/daemons/local-daemons.ts';
-import { daemonIssues } from '../../../src/daemons/options.ts';
-import type { Role } from '../../../src/wire/member.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import { modeOfRole } from '#daemons/local-daemons.ts';
+import { daemonIssues } from '#daemons/options.ts';
 
 const service = 'ipfs_cluster_service';
 const follow = 'ipfs_cluster_follow';

@@ -5,8 +5,8 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { removeStale } from '../../../src/daemons/kubo/kubo.ts';
-import { watchStartConditions } from '../../../src/daemons/start-conditions.ts';
+import { removeStale } from '#daemons/kubo/kubo.ts';
+import { watchStartConditions } from '#daemons/start-conditions.ts';
 import { needs } from '../../machine.ts';
 
 let folder: string;

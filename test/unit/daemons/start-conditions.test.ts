@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { noteFor } from '../../../src/daemons/process.ts';
-import { watchStartConditions } from '../../../src/daemons/start-conditions.ts';
-import { fileStamp } from '../../../src/system/file-stamp.ts';
+import { fileStamp } from '#base/system/file-stamp.ts';
+import { noteFor } from '#daemons/process.ts';
+import { watchStartConditions } from '#daemons/start-conditions.ts';
 
 test('a change is a new chance, or else a pending restart', async ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-conditions-'));

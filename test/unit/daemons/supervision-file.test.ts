@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { SuperviseRecord } from '../../../src/daemons/supervise/api.ts';
-import { createSupervisionFile } from '../../../src/daemons/supervision-file.ts';
-import { createSystemClock } from '../../../src/system/system-clock.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import type { SuperviseRecord } from '#daemons/supervise/api.ts';
+import { createSupervisionFile } from '#daemons/supervision-file.ts';
 
 test('a change that could not be stored and was then undone is no longer reported', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-supervision-'));

@@ -1,7 +1,7 @@
 /** The typical time of a daemon's answers. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createSampler, createTimings, timed } from '../../../src/daemons/timings.ts';
+import { createSampler, createTimings, timed } from '#daemons/timings.ts';
 
 test('it needs five samples, ignores outliers, and follows the latest', () => {
   let nowMs = 0;

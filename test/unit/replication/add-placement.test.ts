@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { createAddPlacer } from '../../../src/replication/add-placement.ts';
-import { createBalance } from '../../../src/replication/plan/balance.ts';
-import type { Taker } from '../../../src/wire/node-message.ts';
+import type { Taker } from '#base/wire/cluster/node-message.ts';
+import { createAddPlacer } from '#replication/add-placement.ts';
+import { createBalance } from '#replication/plan/balance.ts';
 import { node } from './plan/cluster.ts';
 
 const taker = (peer: string, more: Partial<Taker> = {}): Taker => ({

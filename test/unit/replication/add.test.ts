@@ -1,18 +1,13 @@
 import { hash } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import { pinPut } from '../../../src/catalog/pin-request.ts';
-import type { AddEntry } from '../../../src/content/api.ts';
-import {
-  type AddingDeps,
-  type AddOptions,
-  createAdding,
-  type PlanAdd,
-} from '../../../src/replication/add.ts';
-import type { AddEvent } from '../../../src/replication/holder/api.ts';
-import { createTasks } from '../../../src/replication/tasks.ts';
-import { simpleCommandsOf } from '../../../src/wire/adds-command.ts';
-import type { Command, CommandResult, Envelope } from '../../../src/wire/command.ts';
+import { AgentError } from '#base/error.ts';
+import type { Command, CommandResult, Envelope } from '#base/wire/cluster/command.ts';
+import { simpleCommandsOf } from '#base/wire/files/adds-command.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { AddEntry } from '#content/api.ts';
+import { type AddingDeps, type AddOptions, createAdding, type PlanAdd } from '#replication/add.ts';
+import type { AddEvent } from '#replication/holder/api.ts';
+import { createTasks } from '#replication/tasks.ts';
 import { createFakeEngine } from './fake-engine.ts';
 
 async function* noEntries() {}

@@ -1,6 +1,6 @@
 /** Waiting for the copies of an add. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
+import { createCopyWaits } from '#replication/copy-waits.ts';
 
 const { signal } = new AbortController();
 const waitsOf = (ask: Parameters<typeof createCopyWaits>[0], isPaused = false) =>

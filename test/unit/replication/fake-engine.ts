@@ -1,7 +1,7 @@
 /** A content engine in memory: what is pinned, what proves, what was asked of it. */
 import { createHash } from 'node:crypto';
-import { AgentError } from '../../../src/base/error.ts';
-import { type ContentEngine, type PinStatus, pinPageMax } from '../../../src/content/api.ts';
+import { AgentError } from '#base/error.ts';
+import { type ContentEngine, type PinStatus, pinPageMax } from '#content/api.ts';
 
 export interface FakeEngine extends ContentEngine {
   readonly statuses: Map<string, PinStatus>;

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { PinStatus } from '../../../src/content/api.ts';
-import { createHoldings } from '../../../src/replication/holdings.ts';
+import type { PinStatus } from '#content/api.ts';
+import { createHoldings } from '#replication/holdings.ts';
 import { pinStatus } from './fake-engine.ts';
 
 /** The store gives these answers, and fails if it is asked more often. */

@@ -1,6 +1,6 @@
 /** The figures of all pins on a node that doesn't lead are those of the leader, or none. */
 import { expect, test } from 'vitest';
-import { createLeaderSummary } from '../../../src/replication/replication.ts';
+import { createLeaderSummary } from '#replication/replication.ts';
 
 const summary = { pins: 4, underReplicated: 1, overReplicated: 0, fetching: 0, failed: 0 };
 

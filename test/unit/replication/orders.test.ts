@@ -1,12 +1,12 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { type AgentMetrics, createMetrics } from '../../../src/node/telemetry/metrics.ts';
-import { createOrders } from '../../../src/replication/orders.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
   type Order,
   orderAnswerSchema,
-} from '../../../src/wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import { type AgentMetrics, createMetrics } from '#cluster/telemetry/metrics.ts';
+import { createOrders } from '#replication/orders.ts';
 
 const epoch = 'e'.repeat(32);
 const cid = 'bafkreiabcdefgh';

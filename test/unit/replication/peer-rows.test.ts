@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import type { Node } from '../../../src/node/node.ts';
-import { updatePeerRows } from '../../../src/replication/peer-rows.ts';
-import { type PeerDetails, peerValue } from '../../../src/replication/plan/peer-lists.ts';
-import type { Command, CommandResult } from '../../../src/wire/command.ts';
-import { paceOf } from '../node/membership/proposal-limiter.ts';
+import type { Command, CommandResult } from '#base/wire/cluster/command.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { updatePeerRows } from '#replication/peer-rows.ts';
+import { type PeerDetails, peerValue } from '#replication/plan/peer-lists.ts';
+import { paceOf } from '../cluster/membership/proposal-limiter.ts';
 
 const peer = (letter: string): string => `12D3KooW${letter.repeat(44)}`;
 const written = (id: string): Record<string, unknown> => {

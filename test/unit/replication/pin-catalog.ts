@@ -1,14 +1,14 @@
 /** A real catalog in memory, whose pins a test sets directly. It answers the real queries. */
 import { DatabaseSync } from 'node:sqlite';
-import { present } from '../../../src/base/assert.ts';
-import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { fenceRow } from '../../../src/catalog/edit-rows.ts';
-import { labelsText } from '../../../src/catalog/pin-labels.ts';
-import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
-import type { PinRecord } from '../../../src/catalog/query-pins.ts';
-import { allocatedPeersOf, createTables } from '../../../src/catalog/tables.ts';
-import { type BackupHold, backupHoldRows } from '../../../src/wire/backup-hold.ts';
-import { encode } from '../../../src/wire/cbor.ts';
+import { present } from '#base/assert.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
+import { type BackupHold, backupHoldRows } from '#base/wire/files/backup-hold.ts';
+import { openCatalog } from '#cluster/catalog/catalog.ts';
+import { fenceRow } from '#cluster/catalog/names/edit-rows.ts';
+import { labelsText } from '#cluster/catalog/pins/pin-labels.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { type QueryArgs, type QueryName, queries } from '#cluster/catalog/queries.ts';
+import { allocatedPeersOf, createTables } from '#cluster/catalog/storage/tables.ts';
 
 export function pinRecord(
   cid: string,

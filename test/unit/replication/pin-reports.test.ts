@@ -1,9 +1,9 @@
 /** A pin's page shows which copies count now, as the leader judges them. */
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import { requestProgressOf } from '../../../src/pins/requests/rules.ts';
-import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
-import { searchDeferredText } from '../../../src/wire/network-status.ts';
+import { AgentError } from '#base/error.ts';
+import { searchDeferredText } from '#base/wire/replication/network-status.ts';
+import { requestProgressOf } from '#files/pins/requests/rules.ts';
+import { createPinReports, type PinReportsDeps } from '#replication/pin-reports.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
 import { startLeader } from './leader/test-leader.ts';
 import { pinRecord } from './pin-catalog.ts';

@@ -1,13 +1,17 @@
 /** A full node passes uploads to a real engine, in messages that are encoded as on the mesh. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import type { AddEntry } from '../../../src/content/api.ts';
-import { carFilesOf } from '../../../src/content/thread/part-stream.ts';
-import { createReceiver } from '../../../src/replication/relay/receiver.ts';
-import { createRelay, type WantedRelay } from '../../../src/replication/relay/sender.ts';
-import { encode } from '../../../src/wire/cbor.ts';
-import { decodeNodeMessage } from '../../../src/wire/node-message.ts';
-import { relayAnswerSchema, relayBytesMax, relaySchema } from '../../../src/wire/relay-message.ts';
+import { AgentError } from '#base/error.ts';
+import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import { encode } from '#base/wire/encoding/cbor.ts';
+import {
+  relayAnswerSchema,
+  relayBytesMax,
+  relaySchema,
+} from '#base/wire/replication/relay-message.ts';
+import type { AddEntry } from '#content/api.ts';
+import { carFilesOf } from '#content/thread/part-stream.ts';
+import { createReceiver } from '#replication/relay/receiver.ts';
+import { createRelay, type WantedRelay } from '#replication/relay/sender.ts';
 import { bytesOf, entriesOf, readAll } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 

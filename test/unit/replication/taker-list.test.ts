@@ -1,6 +1,6 @@
 /** How long a node keeps the leader's list of takers. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { createTakerList } from '../../../src/replication/taker-list.ts';
+import { createTakerList } from '#replication/taker-list.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

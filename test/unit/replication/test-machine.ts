@@ -1,13 +1,7 @@
 /** Runs a step machine on a virtual clock. Its calls are answered at once, unless they are held. */
-import { AgentError } from '../../../src/base/error.ts';
-import type {
-  ArgsOf,
-  Input,
-  Machine,
-  Outcome,
-  ResultOf,
-} from '../../../src/replication/machine/api.ts';
-import type { TypedEvent } from '../../../src/wire/event.ts';
+import { AgentError } from '#base/error.ts';
+import type { TypedEvent } from '#base/wire/event.ts';
+import type { ArgsOf, Input, Machine, Outcome, ResultOf } from '#replication/machine/api.ts';
 
 export type Handlers<Calls> = {
   [Name in keyof Calls]: (args: ArgsOf<Calls[Name]>) => ResultOf<Calls[Name]>;

@@ -1,8 +1,8 @@
 /** Which members may have this node collect garbage. */
 import { expect, test, vi } from 'vitest';
-import type { ReplicationDeps } from '../../../src/replication/deps.ts';
-import { createContentUpkeep, type UpkeepParts } from '../../../src/replication/upkeep.ts';
-import { encodeNodeMessage } from '../../../src/wire/node-message.ts';
+import { encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import type { ReplicationDeps } from '#replication/deps.ts';
+import { createContentUpkeep, type UpkeepParts } from '#replication/upkeep.ts';
 
 function collectAs(role: string, inUsersKubo: boolean) {
   const serve = vi.fn();

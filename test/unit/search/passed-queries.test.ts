@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
-import {
-  answerPassed,
-  createPassedQueries,
-  type PassedQueries,
-} from '../../../src/search/passed-queries.ts';
+import { AgentError } from '#base/error.ts';
+import { answerPassed, createPassedQueries, type PassedQueries } from '#search/passed-queries.ts';
 
 const how = { consistency: 'local', timeoutMs: 10_000 } as const;
 const query = { words: 'a', mode: 'text', limit: 1, labels: [], mediaType: undefined } as const;

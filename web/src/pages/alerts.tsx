@@ -1,7 +1,7 @@
 /** Alerts, their silences, and how their notifications fared. */
 
 import type { VNode } from 'preact';
-import { ruleTitle } from '../../../src/wording/alert-text.ts';
+import { ruleTitle } from '#base/wording/alert-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, unknown } from '../format.ts';

@@ -2,16 +2,11 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { JoinTokenList, Operations } from '../../../src/client/generated/types.ts';
-import type { ApiToken, AuditEntry } from '../../../src/node/access/api.ts';
-import {
-  changeText,
-  outcomeText,
-  requestText,
-  withShortCids,
-} from '../../../src/wording/audit-text.ts';
-import { callerText } from '../../../src/wording/event-sentences.ts';
-import { keyExamples, keyExports } from '../../../src/wording/s3-key-text.ts';
+import type { JoinTokenList, Operations } from '#api/client/generated/types.ts';
+import { changeText, outcomeText, requestText, withShortCids } from '#base/wording/audit-text.ts';
+import { callerText } from '#base/wording/event-sentences.ts';
+import { keyExamples, keyExports } from '#base/wording/s3-key-text.ts';
+import type { ApiToken, AuditEntry } from '#cluster/access/api.ts';
 import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
 import { moment } from '../format.ts';

@@ -1,6 +1,6 @@
 /** The Overview's figure for daemons. One that runs with an incident does not count as working. */
 
-import type { StatusPage } from '../../../src/status/status-document.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { count, plural } from '../format.ts';
 
 /** Null if no member uses a daemon. */

@@ -1,22 +1,17 @@
 /** The daemons of all members in a table, and those of one as cards with controls and a log. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { DaemonView } from '../../../src/daemons/api.ts';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import {
-  askFleet,
-  type MemberDaemons,
-  notesOf,
-  rowsOf,
-} from '../../../src/status/fleet-daemons.ts';
-import { heightText } from '../../../src/wording/chain-text.ts';
+import { heightText } from '#base/wording/chain-text.ts';
 import {
   daemonCauseText,
   daemonStateLabel,
   daemonStateText,
   daemonsText,
   daemonTitle,
-} from '../../../src/wording/daemon-text.ts';
+} from '#base/wording/daemon-text.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import { askFleet, type MemberDaemons, notesOf, rowsOf } from '#fleet/status/fleet-daemons.ts';
 import { act } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
 import { count, moment, size, unknown } from '../format.ts';

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { type AnyEvent, eventText, isRoutine } from '../../../src/wording/event-text.ts';
+import { type AnyEvent, eventText, isRoutine } from '#base/wording/event-text.ts';
 import { count } from '../format.ts';
 import { Card, Loaded } from '../parts/layout.tsx';
 import { MemberChoice } from '../parts/member-choice.tsx';

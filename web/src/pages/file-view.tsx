@@ -9,7 +9,7 @@ import type {
   NameHistory,
   PublicList,
   PublicWritten,
-} from '../../../src/client/generated/types.ts';
+} from '#api/client/generated/types.ts';
 import { ApiError, send, urlOf } from '../api.ts';
 import { shortCid, size } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';

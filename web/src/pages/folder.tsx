@@ -1,7 +1,7 @@
 /** One page of a folder's entries, in the order that the agent has sorted them in. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { FileEntry, FolderEntry } from '../../../src/client/generated/types.ts';
+import type { FileEntry, FolderEntry } from '#api/client/generated/types.ts';
 import { type ApiError, get } from '../api.ts';
 import { count, moment, size } from '../format.ts';
 import type { Placed } from '../parts/edits.tsx';

@@ -8,7 +8,7 @@ import type {
   NameRemoved,
   NameWritten,
   PublicList,
-} from '../../../src/client/generated/types.ts';
+} from '#api/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, moment, shortCid, size } from '../format.ts';

@@ -1,9 +1,9 @@
 /** One member: its score with the reasons, its machine, its history, and what can be done to it. */
 import type { VNode } from 'preact';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { DrainState } from '../../../src/operations/api.ts';
-import type { MemberDetail, MemberRow, StatusPage } from '../../../src/status/status-document.ts';
-import { daemonTitle } from '../../../src/wording/daemon-text.ts';
+import { daemonTitle } from '#base/wording/daemon-text.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { DrainState } from '#fleet/operations/api.ts';
+import type { MemberDetail, MemberRow, StatusPage } from '#fleet/status/status-document.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size } from '../format.ts';

@@ -2,10 +2,10 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { NodeUsage } from '../../../src/client/generated/types.ts';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
-import { rebalanceText } from '../../../src/wording/rebalance-text.ts';
+import type { NodeUsage } from '#api/client/generated/types.ts';
+import { rebalanceText } from '#base/wording/rebalance-text.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { MemberRow, StatusPage } from '#fleet/status/status-document.ts';
 import { count, duration, plural, size, unknown } from '../format.ts';
 import { Badge, Card, type Order, Table } from '../parts/layout.tsx';
 import { addressOf, DaemonStates, MemberState, stateOf, usage } from '../parts/member-state.tsx';

@@ -1,12 +1,12 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
 
 import type { VNode } from 'preact';
-import { spanOf } from '../../../src/base/words.ts';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { StatusPage } from '../../../src/status/status-document.ts';
-import { ruleTitle } from '../../../src/wording/alert-text.ts';
-import { alertText, notableEvents } from '../../../src/wording/event-text.ts';
-import { warningTitle } from '../../../src/wording/health-text.ts';
+import { ruleTitle } from '#base/wording/alert-text.ts';
+import { alertText, notableEvents } from '#base/wording/event-text.ts';
+import { warningTitle } from '#base/wording/health-text.ts';
+import { spanOf } from '#base/words.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { count, plural, size } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';

@@ -1,9 +1,9 @@
 /** What every page is given. */
 
-import type { Usage } from '../../../src/client/generated/types.ts';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { StatusPage } from '../../../src/status/status-document.ts';
-import { degradedReasonText } from '../../../src/wording/health-text.ts';
+import type { Usage } from '#api/client/generated/types.ts';
+import { degradedReasonText } from '#base/wording/health-text.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { type Live, useLive } from '../live.ts';
 import type { Params } from '../route.ts';
 

@@ -1,12 +1,12 @@
 /** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { withoutCode } from '../../../src/base/error.ts';
-import { listOf } from '../../../src/base/words.ts';
-import type { PinWritten } from '../../../src/client/generated/types.ts';
-import type { ShownPin } from '../../../src/pins/listing.ts';
-import type { StatusPage } from '../../../src/status/status-document.ts';
-import { everywhereMax } from '../../../src/wire/pin-rule.ts';
+import type { PinWritten } from '#api/client/generated/types.ts';
+import { withoutCode } from '#base/error.ts';
+import { everywhereMax } from '#base/wire/files/pin-rule.ts';
+import { listOf } from '#base/words.ts';
+import type { ShownPin } from '#files/pins/listing.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, plural, size, unknown } from '../format.ts';

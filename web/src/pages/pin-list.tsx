@@ -1,7 +1,7 @@
 /** Every pin with its copies, a page at a time, filtered by name, label, state or node. */
 
 import type { VNode } from 'preact';
-import type { ShownPin } from '../../../src/pins/listing.ts';
+import type { ShownPin } from '#files/pins/listing.ts';
 import { get, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { usePolled } from '../live.ts';

@@ -1,6 +1,6 @@
 /** Tells apart the pins of a name's versions, which are all called like the name. */
 
-import type { NameHistory, NamePage } from '../../../src/client/generated/types.ts';
+import type { NameHistory, NamePage } from '#api/client/generated/types.ts';
 import { get, urlOf } from '../api.ts';
 import { usePolled } from '../live.ts';
 import { namesMax } from '../parts/top-upload.tsx';

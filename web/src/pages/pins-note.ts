@@ -1,7 +1,7 @@
 /** The Overview's note on copies. It is green only if no incident says that copies are missing. */
 
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { StatusPage } from '../../../src/status/status-document.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { count } from '../format.ts';
 
 export function pinsNote({ replication, members }: Pick<StatusPage, 'replication' | 'members'>): {

@@ -2,10 +2,10 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { FileEntry } from '../../../src/client/generated/types.ts';
-import type { FileHits, Hit } from '../../../src/search/api.ts';
-import { searchModes } from '../../../src/wire/enums.ts';
-import { capitalized } from '../../../src/wording/phrases.ts';
+import type { FileEntry } from '#api/client/generated/types.ts';
+import { searchModes } from '#base/wire/enums.ts';
+import { capitalized } from '#base/wording/phrases.ts';
+import type { FileHits, Hit } from '#search/api.ts';
 import { urlOf } from '../api.ts';
 import { plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';

@@ -1,7 +1,7 @@
 /** This node's settings by section, each with its source. The cluster-wide ones can be changed. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { severities } from '../../../src/wire/alert-rules.ts';
+import { severities } from '#base/wire/fleet/alert-rules.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size } from '../format.ts';

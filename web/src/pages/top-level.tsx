@@ -1,8 +1,8 @@
 /** The top level of the tree: the names, and the pins that no name holds. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { listOf } from '../../../src/base/words.ts';
-import type { FilePage, PinWritten } from '../../../src/client/generated/types.ts';
+import type { FilePage, PinWritten } from '#api/client/generated/types.ts';
+import { listOf } from '#base/words.ts';
 import { act, eachOf } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, plural, shortCid, size } from '../format.ts';

@@ -1,7 +1,7 @@
 /** Asks what the loss of some members would do. It changes nothing. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { MemberRow } from '../../../src/status/status-document.ts';
+import type { MemberRow } from '#fleet/status/status-document.ts';
 import { urlOf } from '../api.ts';
 import { count, size } from '../format.ts';
 import { useLive } from '../live.ts';

@@ -1,7 +1,7 @@
 /** Says why a member leads or does not, from the ballot of the present term. */
 import type { VNode } from 'preact';
-import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
-import { whyNotSentence } from '../../../src/wording/election-text.ts';
+import { whyNotSentence } from '#base/wording/election-text.ts';
+import type { MemberRow, StatusPage } from '#fleet/status/status-document.ts';
 import { get, urlOf } from '../api.ts';
 import { usePolled } from '../live.ts';
 import { Loaded } from '../parts/layout.tsx';

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import type { History } from '../../../src/client/generated/types.ts';
+import type { History } from '#api/client/generated/types.ts';
 import { moment } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { loadHistory } from './history.tsx';

@@ -1,8 +1,8 @@
 /** The cluster as a picture: the leader in the middle, and the other members around it by zone. */
 
 import type { VNode } from 'preact';
-import { byName } from '../../../src/base/name-order.ts';
-import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
+import { byName } from '#base/name-order.ts';
+import type { MemberRow, StatusPage } from '#fleet/status/status-document.ts';
 import { linkTo } from '../route.ts';
 import { stateOf, toneOf } from './member-state.tsx';
 

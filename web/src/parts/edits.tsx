@@ -3,13 +3,8 @@
  * somebody else wrote after the user was asked.
  */
 import type { VNode } from 'preact';
-import { listOf } from '../../../src/base/words.ts';
-import type {
-  FolderEntry,
-  Name,
-  NameWritten,
-  Operations,
-} from '../../../src/client/generated/types.ts';
+import type { FolderEntry, Name, NameWritten, Operations } from '#api/client/generated/types.ts';
+import { listOf } from '#base/words.ts';
 import { act, prepare, type Question } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
 import { duration, plural } from '../format.ts';

@@ -1,6 +1,6 @@
 /** What a file was in the earlier versions of its name. */
 import type { VNode } from 'preact';
-import type { FileEntry, Name, NameHistory } from '../../../src/client/generated/types.ts';
+import type { FileEntry, Name, NameHistory } from '#api/client/generated/types.ts';
 import { moment, size } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { linkTo } from '../route.ts';

@@ -10,7 +10,7 @@ import {
 } from 'd3-force';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { Neighbors } from '../../../src/search/api.ts';
+import type { Neighbors } from '#search/api.ts';
 import { urlOf } from '../api.ts';
 import { shortCid } from '../format.ts';
 import { useLive } from '../live.ts';

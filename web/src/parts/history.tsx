@@ -1,7 +1,7 @@
 /** Loads a span of a node's history, and lets the user choose that span. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { History } from '../../../src/client/generated/types.ts';
+import type { History } from '#api/client/generated/types.ts';
 import { get, urlOf } from '../api.ts';
 
 const hourMs = 3_600_000;

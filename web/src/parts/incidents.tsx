@@ -1,6 +1,6 @@
 /** The incidents of the status document, in the words that the commands print. */
 import type { VNode } from 'preact';
-import type { Incident } from '../../../src/monitoring/rules/situation.ts';
+import type { Incident } from '#fleet/monitoring/rules/situation.ts';
 import { linkTo } from '../route.ts';
 import type { Tone } from './layout.tsx';
 

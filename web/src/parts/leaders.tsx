@@ -1,6 +1,6 @@
 /** Who led when: a lane for each leader, drawn from this node's history, and the last elections. */
 import type { VNode } from 'preact';
-import type { History, TermList } from '../../../src/client/generated/types.ts';
+import type { History, TermList } from '#api/client/generated/types.ts';
 import { get } from '../api.ts';
 import { moment } from '../format.ts';
 import { usePolled } from '../live.ts';

@@ -1,6 +1,6 @@
 /** Chooses the member whose events or audit log a page shows. */
 import type { VNode } from 'preact';
-import type { StatusPage } from '../../../src/status/status-document.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { goTo, onSubmit } from '../route.ts';
 import { Choice } from './layout.tsx';
 

@@ -1,9 +1,9 @@
 /** How a member's state is named and coloured. */
 
 import type { VNode } from 'preact';
-import type { MemberRow } from '../../../src/status/status-document.ts';
-import { daemonStateLabel, daemonTitle } from '../../../src/wording/daemon-text.ts';
-import { alarmLabel } from '../../../src/wording/health-text.ts';
+import { daemonStateLabel, daemonTitle } from '#base/wording/daemon-text.ts';
+import { alarmLabel } from '#base/wording/health-text.ts';
+import type { MemberRow } from '#fleet/status/status-document.ts';
 import { unknown } from '../format.ts';
 import { linkTo } from '../route.ts';
 import { Badge, Meter, type Tone } from './layout.tsx';

@@ -3,8 +3,8 @@
  * its own machine, so a link is shown only once this browser has reached that very member there.
  */
 import type { VNode } from 'preact';
-import { isDown } from '../../../src/monitoring/rules/situation.ts';
-import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
+import { isDown } from '#fleet/monitoring/rules/situation.ts';
+import type { MemberRow, StatusPage } from '#fleet/status/status-document.ts';
 import { urlOf } from '../api.ts';
 import { unknown } from '../format.ts';
 import { usePolled } from '../live.ts';

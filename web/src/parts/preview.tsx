@@ -5,7 +5,7 @@
  */
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { ExtractedText, FileEntry } from '../../../src/client/generated/types.ts';
+import type { ExtractedText, FileEntry } from '#api/client/generated/types.ts';
 import { get, request, urlOf } from '../api.ts';
 import { count, size } from '../format.ts';
 import { urlBelow } from '../tree.ts';

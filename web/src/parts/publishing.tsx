@@ -1,6 +1,6 @@
 /** Shows whether a name or pin is public, with its link, and changes that. */
 import type { VNode } from 'preact';
-import type { PublicList } from '../../../src/client/generated/types.ts';
+import type { PublicList } from '#api/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { Badge } from './layout.tsx';
 

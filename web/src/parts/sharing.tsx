@@ -1,8 +1,8 @@
 /** Makes, lists and ends secret links. */
 
 import type { VNode } from 'preact';
-import type { Share, ShareCreated, ShareList } from '../../../src/client/generated/types.ts';
-import { callerText } from '../../../src/wording/event-sentences.ts';
+import type { Share, ShareCreated, ShareList } from '#api/client/generated/types.ts';
+import { callerText } from '#base/wording/event-sentences.ts';
 import { act, inform } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment } from '../format.ts';

@@ -1,7 +1,7 @@
 /** A node's latest events, newest first, each with its cause. */
 import type { VNode } from 'preact';
-import type { StatusPage } from '../../../src/status/status-document.ts';
-import { type AnyEvent, type EventNames, eventText } from '../../../src/wording/event-text.ts';
+import { type AnyEvent, type EventNames, eventText } from '#base/wording/event-text.ts';
+import type { StatusPage } from '#fleet/status/status-document.ts';
 import { get, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
 import { type Live, usePolled } from '../live.ts';

@@ -1,6 +1,6 @@
 /** Adds to the top level of the tree: a folder becomes a name, and a file a pin. */
 import type { VNode } from 'preact';
-import type { AddedContent, NamePage, NameWritten } from '../../../src/client/generated/types.ts';
+import type { AddedContent, NamePage, NameWritten } from '#api/client/generated/types.ts';
 import { act, eachOf } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
 import { plural } from '../format.ts';

@@ -1,7 +1,7 @@
 /** Takes files and folders by drag and drop or from a file dialog, and shows their progress. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { FilePage, Pin } from '../../../src/client/generated/types.ts';
+import type { FilePage, Pin } from '#api/client/generated/types.ts';
 import { prepare } from '../actions.tsx';
 import { authorization, errorOf, get, urlOf } from '../api.ts';
 import { type LocalEntry, type LocalFolder, treeOfChosen, treeOfDropped } from './chosen-files.ts';

@@ -22,10 +22,10 @@ import {
 import { opendir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { AgentError, systemCode } from '../../../base/error.ts';
-import type { Allocate } from '../../../system/lent-buffers.ts';
-import type { Semaphore } from '../../../system/semaphore.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import { AgentError, systemCode } from '#base/error.ts';
+import type { Allocate } from '#base/system/lent-buffers.ts';
+import type { Semaphore } from '#base/system/semaphore.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import { blockBytesMax } from '../block-source.ts';
 import type { DatabaseCheck } from '../database-check.ts';
 import { createDirectWrites } from './direct-writes.ts';

@@ -19,16 +19,11 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { errorText } from '../../../base/error.ts';
-import { syncPathSync } from '../../../system/durable-file.ts';
-import {
-  isSqliteMisfit,
-  openDatabase,
-  sqliteCode,
-  transactionsOf,
-} from '../../../system/sqlite.ts';
-import { findDefect, isSmallDatabase } from '../../../system/sqlite-defect.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import { errorText } from '#base/error.ts';
+import { syncPathSync } from '#base/system/durable-file.ts';
+import { isSqliteMisfit, openDatabase, sqliteCode, transactionsOf } from '#base/system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '#base/system/sqlite-defect.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import { createDatabaseCheck, type DatabaseCheck } from '../database-check.ts';
 import { storeError } from '../store-error.ts';
 import { blockFoldersOf, fdatasync } from './block-files.ts';

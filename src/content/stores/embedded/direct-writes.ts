@@ -4,8 +4,8 @@
  */
 import { closeSync, constants, openSync, rmSync, write as writeCallback } from 'node:fs';
 import { promisify } from 'node:util';
-import type { Ms } from '../../../base/brand.ts';
-import { systemCode } from '../../../base/error.ts';
+import type { Ms } from '#base/brand.ts';
+import { systemCode } from '#base/error.ts';
 import { blockBytesMax } from '../block-source.ts';
 
 const write = promisify(writeCallback);

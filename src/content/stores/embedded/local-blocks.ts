@@ -5,10 +5,10 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isExhaustion } from '../../../base/error.ts';
-import type { Allocate } from '../../../system/lent-buffers.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import { isExhaustion } from '#base/error.ts';
+import type { Allocate } from '#base/system/lent-buffers.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import {
   blockFileOf,
   blockFoldersOf,

@@ -5,7 +5,7 @@
  */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorText } from '../../../base/error.ts';
+import { errorText } from '#base/error.ts';
 import type { ContentDb } from '../content-db.ts';
 import { blockFoldersOf } from './block-files.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import { base32upper } from 'multiformats/bases/base32';
-import type { WalkKey } from '../../formats/dag-walk.ts';
+import type { WalkKey } from '../../ipld/dag-walk.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 
 /** The CID's version and a codec of one byte. The multihash of sha2-256 follows them. */

@@ -8,8 +8,8 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { base32upper } from 'multiformats/bases/base32';
 import { decode as decodeMultihash } from 'multiformats/hashes/digest';
-import { systemCode } from '../../../base/error.ts';
-import { usualKeyOf } from '../../formats/cid-text.ts';
+import { systemCode } from '#base/error.ts';
+import { usualKeyOf } from '../../ipld/cid-text.ts';
 import { type BlockRows, type Row, rowBytesMax, rowPageBytes } from './block-rows.ts';
 
 const tableLeaf = 0x0d;

@@ -4,8 +4,8 @@
  * a file that nobody will read again. The cure is to open the store anew and compare it with its
  * blocks.
  */
-import { AgentError } from '../../../base/error.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import { AgentError } from '#base/error.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import { createBlockLinks } from '../block-links.ts';
 import type { ContentDb } from '../content-db.ts';
 import { isLost, isLostSql, parentOfPin } from '../stored-states.ts';

@@ -8,10 +8,10 @@
  * Removing a block does nothing here. Other pins may need it, and only kubo's collection knows.
  */
 
-import { AgentError } from '../../../base/error.ts';
-import { pagesAfter } from '../../../system/pages.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
-import { type BlockKey, cidOfKey } from '../../formats/cid-text.ts';
+import { AgentError } from '#base/error.ts';
+import { pagesAfter } from '#base/system/pages.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { type BlockKey, cidOfKey } from '../../ipld/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
 import type { BlockFiles } from '../embedded/block-files.ts';
 import type { Block, KuboApi } from './kubo-api.ts';

@@ -10,10 +10,10 @@ import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
-import type { Ms } from '../../../base/brand.ts';
-import { holdOf, isHold } from '../../../daemons/kubo/agent-pins.ts';
-import { createMutex } from '../../../system/mutex.ts';
-import { type BlockKey, cidOfKey, dagJsonCode } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { holdOf, isHold } from '#daemons/kubo/agent-pins.ts';
+import { type BlockKey, cidOfKey, dagJsonCode } from '../../ipld/cid-text.ts';
 import type { KuboApi } from './kubo-api.ts';
 import { type KeyPages, keysPerPage, type TableQueries } from './table-queries.ts';
 

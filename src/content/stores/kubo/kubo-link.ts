@@ -1,5 +1,5 @@
 /** What the content thread is told about the engine and about this machine's kubo. */
-import type { Endpoint } from '../../../daemons/daemon-client.ts';
+import type { Endpoint } from '#daemons/daemon-client.ts';
 import type { ContentEngine } from '../../api.ts';
 
 /** The kubo as the agent's daemon probes see it. The main thread sends each change. */

@@ -4,8 +4,8 @@
  */
 
 import { join } from 'node:path';
-import { AgentError } from '../../../base/error.ts';
-import { freeBytesOf } from '../../../system/disk-space.ts';
+import { AgentError } from '#base/error.ts';
+import { freeBytesOf } from '#base/system/disk-space.ts';
 import type { KuboApi } from './kubo-api.ts';
 
 /** Space is short when less than this share of StorageMax is free. */

@@ -9,12 +9,12 @@
  * quiet. That holds for a collection on demand too. Only if space is short and the garbage exceeds
  * it does a collection run to its end while writes wait.
  */
-import { backoffMs } from '../../../base/backoff.ts';
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError } from '../../../base/error.ts';
-import { pause } from '../../../system/deadline.ts';
+import { backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
 import type { Reclaimed } from '../../api.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import type { KuboApi } from './kubo-api.ts';
 import type { KuboHolds } from './kubo-holds.ts';
 import type { KuboSpace } from './kubo-space.ts';

@@ -5,12 +5,12 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { AgentError } from '../../../base/error.ts';
-import { isObject, type Json, valueAt } from '../../../daemons/kubo/json-paths.ts';
-import { httpBaseOf } from '../../../daemons/listen-address.ts';
-import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
-import { createMutex } from '../../../system/mutex.ts';
-import { networkInterfaces } from '../../../system/network-interfaces.ts';
+import { AgentError } from '#base/error.ts';
+import { bareHostOf, isLoopback } from '#base/system/loopback.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { networkInterfaces } from '#base/system/network-interfaces.ts';
+import { isObject, type Json, valueAt } from '#daemons/kubo/json-paths.ts';
+import { httpBaseOf } from '#daemons/listen-address.ts';
 import type { KuboApi } from './kubo-api.ts';
 
 function hasUnsyncedFlatfs(spec: Json): boolean {

@@ -7,13 +7,8 @@
 
 import { decode } from '@ipld/dag-pb';
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../../../base/error.ts';
-import {
-  formsOf,
-  hasVersion0,
-  rootOfKuboPin,
-  wrapperOf,
-} from '../../../daemons/kubo/agent-pins.ts';
+import { AgentError } from '#base/error.ts';
+import { formsOf, hasVersion0, rootOfKuboPin, wrapperOf } from '#daemons/kubo/agent-pins.ts';
 import type { KuboApi, Pinning } from './kubo-api.ts';
 
 export interface PinKeeper {

@@ -9,12 +9,12 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
-import type { DaemonClient } from '../../../daemons/daemon-client.ts';
-import { rpc } from '../../../daemons/kubo/kubo-rpc.ts';
-import { httpBaseOf } from '../../../daemons/listen-address.ts';
-import { writeDurably } from '../../../system/durable-file.ts';
-import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import { writeDurably } from '#base/system/durable-file.ts';
+import { bareHostOf, isLoopback } from '#base/system/loopback.ts';
+import type { DaemonClient } from '#daemons/daemon-client.ts';
+import { rpc } from '#daemons/kubo/kubo-rpc.ts';
+import { httpBaseOf } from '#daemons/listen-address.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 
 const idSchema = z.object({ ID: z.string() });
 const systemSchema = z.object({ environment: z.object({ IPFS_PATH: z.string() }) });

@@ -1,8 +1,8 @@
 /** What only a store in kubo asks of the block table and the pin table. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { CidText } from '../../../base/brand.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import type { CidText } from '#base/brand.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 import type { BlockLinks, StoredNode } from '../block-links.ts';
 import type { ContentDb, Statement } from '../content-db.ts';
 import { aboveBlock } from '../content-schema.ts';

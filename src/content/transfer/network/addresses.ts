@@ -5,8 +5,8 @@
 import { lookup } from 'node:dns';
 import { isIP, type LookupFunction, SocketAddress } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
-import { listOf } from '../../../base/words.ts';
-import { bareHostOf } from '../../../system/loopback.ts';
+import { bareHostOf } from '#base/system/loopback.ts';
+import { listOf } from '#base/words.ts';
 
 export const privateAdvice = 'ipfsNetwork.allowPrivateAddresses permits private ones';
 

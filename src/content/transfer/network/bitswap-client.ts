@@ -6,11 +6,11 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { LengthPrefixedDecoder } from '@libp2p/utils';
 import { CID } from 'multiformats/cid';
-import type { Ms } from '../../../base/brand.ts';
-import { asAgentError } from '../../../base/error.ts';
-import { createMutex } from '../../../system/mutex.ts';
-import { type BlockKey, blockKey, rawCode } from '../../formats/cid-text.ts';
-import { hasherOf } from '../../formats/hashers.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { createMutex } from '#base/system/mutex.ts';
+import { type BlockKey, blockKey, rawCode } from '../../ipld/cid-text.ts';
+import { hasherOf } from '../../ipld/hashers.ts';
 import { blockBytesMax } from '../../stores/block-source.ts';
 import { type Waiters, waitAmong } from '../waiters.ts';
 import { decodeAnswers, encodeWants, type WantEntry } from './bitswap-messages.ts';

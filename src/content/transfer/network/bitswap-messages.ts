@@ -1,7 +1,7 @@
 /** The parts of Bitswap 1.2's messages that a client needs. Wants of others are skipped. */
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
-import { AgentError } from '../../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { Message, Wantlist } from './generated/bitswap.js';
 import { entriesMax, lengthPrefixed } from './protobuf.ts';
 

@@ -1,5 +1,5 @@
 /** The messages of libp2p's Kademlia, as far as a client needs them. */
-import { AgentError } from '../../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { Message, Peer } from './generated/dht.js';
 import { entriesMax, lengthPrefixed } from './protobuf.ts';
 

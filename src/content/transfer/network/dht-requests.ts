@@ -5,10 +5,10 @@
 import type { Connection } from '@libp2p/interface';
 import { lpStream } from '@libp2p/utils';
 import { LRUCache } from 'lru-cache';
-import type { Ms } from '../../../base/brand.ts';
-import { asAgentError } from '../../../base/error.ts';
-import { withDeadline } from '../../../system/deadline.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
+import type { Ms } from '#base/brand.ts';
+import { asAgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
 import {
   type DhtAnswer,
   type DhtRequest,

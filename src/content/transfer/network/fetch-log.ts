@@ -4,10 +4,14 @@
  */
 import { LRUCache } from 'lru-cache';
 import type { Logger } from 'pino';
-import type { CidText } from '../../../base/brand.ts';
-import { withoutCode } from '../../../base/error.ts';
-import { hideUrlSecrets } from '../../../base/secrets.ts';
-import { networkSources, providerIn, shownStatusOf } from '../../../wire/network-status.ts';
+import type { CidText } from '#base/brand.ts';
+import { withoutCode } from '#base/error.ts';
+import { hideUrlSecrets } from '#base/secrets.ts';
+import {
+  networkSources,
+  providerIn,
+  shownStatusOf,
+} from '#base/wire/replication/network-status.ts';
 import type { PinStatus } from '../../api.ts';
 
 /** A pin that is removed reports no end, so the oldest are forgotten. */

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import type { CidText, Ms } from '../../../base/brand.ts';
-import { AgentError, errorText, systemCode } from '../../../base/error.ts';
-import { bareHostOf } from '../../../system/loopback.ts';
-import { blockKey, matchesKey, parseCid } from '../../formats/cid-text.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, errorText, systemCode } from '#base/error.ts';
+import { bareHostOf } from '#base/system/loopback.ts';
+import { blockKey, matchesKey, parseCid } from '../../ipld/cid-text.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
 
 const checkMsMax: Ms = 20_000;

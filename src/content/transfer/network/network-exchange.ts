@@ -8,23 +8,17 @@
 
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../../../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
-import { pause } from '../../../system/deadline.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
+import { pause } from '#base/system/deadline.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
 import {
   networkErrorPrefix,
   networkSources,
   searchDeferredText,
-} from '../../../wire/network-status.ts';
+} from '#base/wire/replication/network-status.ts';
 import type { FetchPermit } from '../../api.ts';
-import {
-  type BlockKey,
-  blockKey,
-  cidText,
-  impliedBytes,
-  matchesKey,
-} from '../../formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText, impliedBytes, matchesKey } from '../../ipld/cid-text.ts';
 import { type BlockExchange, MissingBlockError } from '../block-exchange.ts';
 import { createSlowLimit, NotSearchedError } from '../sources/search-limits.ts';
 import type { NetworkService } from './network-service.ts';

@@ -1,10 +1,10 @@
 /** The child process that talks to the IPFS network. See network-service.ts. */
 import { LRUCache } from 'lru-cache';
-import type { Ms } from '../../../base/brand.ts';
-import { sweepAfter } from '../../../system/buffer-sweeper.ts';
-import type { CallContext } from '../../../system/call-server.ts';
-import { parentInput, serveParent } from '../../../system/child-server.ts';
-import { parseCid } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { sweepAfter } from '#base/system/buffer-sweeper.ts';
+import type { CallContext } from '#base/system/call-server.ts';
+import { parentInput, serveParent } from '#base/system/child-server.ts';
+import { parseCid } from '../../ipld/cid-text.ts';
 import { createAddressPolicy, type PeerAddresses } from './addresses.ts';
 import { createDht } from './dht.ts';
 import { checkGateway } from './gateway-check.ts';

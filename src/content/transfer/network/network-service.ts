@@ -2,9 +2,9 @@
  * The agent's side of the child process that talks to the IPFS network. That process has its own
  * key, and neither the network key nor the store. It runs only while it is needed.
  */
-import type { CidText, Ms } from '../../../base/brand.ts';
-import { workerFile } from '../../../base/worker-file.ts';
-import { type ChildService, createChildService } from '../../../system/child-service.ts';
+import type { CidText, Ms } from '#base/brand.ts';
+import { type ChildService, createChildService } from '#base/system/child-service.ts';
+import { workerFile } from '#base/worker-file.ts';
 
 export interface NetworkSettings {
   /** For the process's key and the peers that it saves. No other process may use it. */

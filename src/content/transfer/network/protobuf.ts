@@ -1,5 +1,5 @@
 /** The framing and the limit that the protobuf messages of Bitswap and of the DHT share. */
-import { encodeVarint } from '../../formats/car-file.ts';
+import { encodeVarint } from '../../ipld/car-file.ts';
 
 /** A message with a longer list is refused: an entry of two bytes takes far more in memory. */
 export const entriesMax = 10_000;

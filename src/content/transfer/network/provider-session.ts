@@ -5,10 +5,10 @@
  * and serves again if that search finds nobody.
  */
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
-import { atMost, withDeadline } from '../../../system/deadline.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
+import { atMost, withDeadline } from '#base/system/deadline.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
 
 const probesAtOnce = 8;

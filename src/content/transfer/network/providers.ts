@@ -1,7 +1,7 @@
 /** Turns the addresses of strangers into sources of verified blocks, by HTTP and by Bitswap. */
 import type { Connection } from '@libp2p/interface';
-import { createHttpClient } from '../../../system/http-client.ts';
-import { blockKey, matchesKey } from '../../formats/cid-text.ts';
+import { createHttpClient } from '#base/system/http-client.ts';
+import { blockKey, matchesKey } from '../../ipld/cid-text.ts';
 import { askGateway } from '../sources/gateway-request.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
 import { pauseTextOf } from '../sources/rate-limit.ts';

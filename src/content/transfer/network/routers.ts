@@ -4,10 +4,10 @@
  */
 import type { CID } from 'multiformats/cid';
 import { z } from 'zod';
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError, errorText } from '../../../base/error.ts';
-import { withDeadline } from '../../../system/deadline.ts';
-import { createHttpClient, type HttpResponse } from '../../../system/http-client.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { createHttpClient, type HttpResponse } from '#base/system/http-client.ts';
 import { withinRateLimit } from '../sources/rate-limit.ts';
 import type { PeerAddresses } from './addresses.ts';
 

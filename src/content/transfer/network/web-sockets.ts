@@ -4,7 +4,7 @@
  */
 import { webSockets } from '@libp2p/websockets';
 import { WebSocket } from 'ws';
-import type { Ms } from '../../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { notePause, pauseTextOf } from '../sources/rate-limit.ts';
 import type { AddressPolicy } from './addresses.ts';
 

@@ -1,7 +1,7 @@
 /** Asks a trustless IPFS gateway for a block or a record, and follows its redirects. */
 import { isIP } from 'node:net';
-import type { HttpClient, HttpResponse } from '../../../system/http-client.ts';
-import { bareHostOf } from '../../../system/loopback.ts';
+import type { HttpClient, HttpResponse } from '#base/system/http-client.ts';
+import { bareHostOf } from '#base/system/loopback.ts';
 import { type Waiter, withinRateLimit } from './rate-limit.ts';
 
 const redirectsMax = 3;

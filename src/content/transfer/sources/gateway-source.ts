@@ -1,6 +1,6 @@
 /** Fetches single blocks from a trustless IPFS gateway. The caller checks their hashes. */
-import { AgentError, errorText } from '../../../base/error.ts';
-import { createHttpClient } from '../../../system/http-client.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { createHttpClient } from '#base/system/http-client.ts';
 import { type BlockSource, blockBytesMax } from '../../stores/block-source.ts';
 import { askGateway, gatewayRootOf } from './gateway-request.ts';
 

@@ -4,9 +4,9 @@
  * byte for how far to look, and the CID. The answer is one byte for found or not, and the block.
  */
 import { CID } from 'multiformats/cid';
-import type { Ms } from '../../../base/brand.ts';
-import { withDeadline } from '../../../system/deadline.ts';
-import { blockKey, matchesKey } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { blockKey, matchesKey } from '../../ipld/cid-text.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
 import type { BlockRequests } from '../transport.ts';
 

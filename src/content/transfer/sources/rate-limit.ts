@@ -1,9 +1,9 @@
 /** Waits as a server's 429 asks. The pause holds for all requests to that server. */
 import { LRUCache } from 'lru-cache';
-import { type Backoff, backoffMs } from '../../../base/backoff.ts';
-import type { Ms } from '../../../base/brand.ts';
-import { pause } from '../../../system/deadline.ts';
-import type { HttpResponse } from '../../../system/http-client.ts';
+import { type Backoff, backoffMs } from '#base/backoff.ts';
+import type { Ms } from '#base/brand.ts';
+import { pause } from '#base/system/deadline.ts';
+import type { HttpResponse } from '#base/system/http-client.ts';
 
 const pauseMsMin: Ms = 1000;
 /** For a server that goes on refusing, and names no time or one that is too short. */

@@ -2,10 +2,10 @@
  * Limits the searches for blocks outside the members' stores, so that CIDs which nobody has do not
  * occupy the slots of other pins. A search that is turned away fails at once, and its pin retries.
  */
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError } from '../../../base/error.ts';
-import { createSemaphore } from '../../../system/semaphore.ts';
-import type { BlockKey } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError } from '#base/error.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import type { BlockKey } from '../../ipld/cid-text.ts';
 
 const searchesMax = 32;
 /** How long the first, the second and each later search of the network may take. */

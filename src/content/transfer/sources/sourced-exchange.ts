@@ -5,10 +5,10 @@
  * one answered.
  */
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
-import { withDeadline } from '../../../system/deadline.ts';
-import { blockKey, matchesKey } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
+import { blockKey, matchesKey } from '../../ipld/cid-text.ts';
 import { type BlockSource, markInStore } from '../../stores/block-source.ts';
 import type { BlockExchange } from '../block-exchange.ts';
 import type { FetchSession } from '../lookups.ts';

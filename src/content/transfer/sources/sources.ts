@@ -4,7 +4,7 @@
  * far. A read never makes the cluster fetch from outside.
  */
 
-import { blockKey } from '../../formats/cid-text.ts';
+import { blockKey } from '../../ipld/cid-text.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';

@@ -3,7 +3,7 @@
  * stalled peer keeps only a few of them in memory.
  */
 import type { CID } from 'multiformats/cid';
-import { type BlockKey, blockKey } from '../../formats/cid-text.ts';
+import { type BlockKey, blockKey } from '../../ipld/cid-text.ts';
 import type { ServedBlocks } from '../transport.ts';
 import { type FrameWriter, limitedBacklogBytes } from './frame-writer.ts';
 import { type Entry, encodeEntries, frameTypes, protocolError, wantKinds } from './frames.ts';

@@ -3,7 +3,7 @@
  * A slower one is skipped until it has caught up, and fetches the rest later.
  */
 import type { CID } from 'multiformats/cid';
-import type { Ms } from '../../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import { type FrameWriter, limitedBacklogBytes } from './frame-writer.ts';
 import { encodeEntries, encodeNumber, frameTypes } from './frames.ts';
 

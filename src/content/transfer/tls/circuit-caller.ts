@@ -1,5 +1,5 @@
 /** A member's end of circuits (circuits.ts): it asks hubs for one, and answers their calls. */
-import { atMost } from '../../../system/deadline.ts';
+import { atMost } from '#base/system/deadline.ts';
 import { circuitMsMax, enterCircuit } from './circuits.ts';
 import { frameTypes, type HubCall } from './frames.ts';
 import type { Secured } from './handshake.ts';

@@ -9,7 +9,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import type { Ms } from '../../../base/brand.ts';
+import type { Ms } from '#base/brand.ts';
 import type { SendLimit, Throttle } from '../send-limit.ts';
 import { encodeHubCall, frameTypes, type HubCall, protocolError, tokenBytes } from './frames.ts';
 import { readExactly, type Secured } from './handshake.ts';

@@ -5,7 +5,7 @@
  * An entry is a code (1 byte), the length of a CID (2 bytes) and the CID.
  */
 import { CID } from 'multiformats/cid';
-import { AgentError } from '../../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { blockBytesMax } from '../../stores/block-source.ts';
 
 export const frameTypes = {

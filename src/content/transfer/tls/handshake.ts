@@ -12,8 +12,8 @@ import type { Socket } from 'node:net';
 import { type ConnectionOptions, connect, createServer, type TLSSocket } from 'node:tls';
 import { publicKeyFromRaw } from '@libp2p/crypto/keys';
 import { peerIdFromPublicKey } from '@libp2p/peer-id';
-import { AgentError } from '../../../base/error.ts';
-import { networkKeyFingerprint } from '../../../wire/network-key.ts';
+import { AgentError } from '#base/error.ts';
+import { networkKeyFingerprint } from '#base/wire/trust/network-key.ts';
 import type { TransportDeps } from '../transport.ts';
 import { encodeFrame, frameTypes, protocolError } from './frames.ts';
 

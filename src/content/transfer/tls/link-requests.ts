@@ -1,6 +1,6 @@
 /** The single requests of one connection, in both directions. */
-import { AgentError } from '../../../base/error.ts';
-import { withDeadline } from '../../../system/deadline.ts';
+import { AgentError } from '#base/error.ts';
+import { withDeadline } from '#base/system/deadline.ts';
 import {
   requestBytesMax,
   requestMsMax,

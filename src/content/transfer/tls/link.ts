@@ -5,8 +5,8 @@
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { sha256 } from 'multiformats/hashes/sha2';
-import type { Ms } from '../../../base/brand.ts';
-import { blockKey, matchesKey, rawCode } from '../../formats/cid-text.ts';
+import type { Ms } from '#base/brand.ts';
+import { blockKey, matchesKey, rawCode } from '../../ipld/cid-text.ts';
 import type { Throttle } from '../send-limit.ts';
 import type { TransportDeps, Want } from '../transport.ts';
 import { createBlockFeed } from './block-feed.ts';

@@ -2,9 +2,9 @@
 import net, { type Socket } from 'node:net';
 import { getNetConfig } from '@libp2p/utils';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import type { Ms } from '../../../base/brand.ts';
-import { AgentError, errorText } from '../../../base/error.ts';
-import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
+import type { Ms } from '#base/brand.ts';
+import { AgentError, errorText } from '#base/error.ts';
+import { addressSorter, dialOpts, dialTargets } from '#cluster/mesh/pnet/dial-options.ts';
 import { remoteAddressOf, socketOptions } from '../content-port.ts';
 import type { BlockRequests, TransportDeps, Want } from '../transport.ts';
 import { createCircuitCaller } from './circuit-caller.ts';

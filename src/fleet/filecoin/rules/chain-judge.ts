@@ -2,7 +2,7 @@
  * Follows one Filecoin node through time. It says whether the node moves, reports a fault only once
  * it has lasted, and picks the next remedy for a stuck node. Time is counted in epochs.
  */
-import { type ChainState, syncedEpochsMax } from '../../../wire/chain-report.ts';
+import { type ChainState, syncedEpochsMax } from '#base/wire/fleet/chain-report.ts';
 import {
   type Chain,
   compareChains,

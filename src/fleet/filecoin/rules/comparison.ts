@@ -5,7 +5,11 @@
  * outvote the one that still follows the chain, and take it out of the balancer.
  * A majority may be on a fork too, so its peers and the weight of its chain must bear it out.
  */
-import { type ChainReport, type ChainState, syncedEpochsMax } from '../../../wire/chain-report.ts';
+import {
+  type ChainReport,
+  type ChainState,
+  syncedEpochsMax,
+} from '#base/wire/fleet/chain-report.ts';
 
 export type Chain = Pick<
   ChainReport,

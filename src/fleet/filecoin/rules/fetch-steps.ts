@@ -8,10 +8,10 @@
  * the download if the step says so, and stores the state's `copy`. So a restart can begin anew
  * from what is on the disk, at any moment.
  */
-import { present } from '../../../base/assert.ts';
-import type { Ms } from '../../../base/brand.ts';
-import { plural } from '../../../base/words.ts';
-import type { SnapshotOffer } from '../../../wire/snapshot-message.ts';
+import { present } from '#base/assert.ts';
+import type { Ms } from '#base/brand.ts';
+import type { SnapshotOffer } from '#base/wire/fleet/snapshot-message.ts';
+import { plural } from '#base/words.ts';
 import { type BranchAnswers, judgeBranch } from './branch.ts';
 import { originText, type RenewalPlan } from './renewal-plan.ts';
 import { type Disks, estimateUnpacked, judgeRoom, type Room } from './room.ts';

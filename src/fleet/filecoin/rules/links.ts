@@ -5,8 +5,8 @@
  * connected to each other would therefore stay an island after a common restart or outage. So a new
  * process first gets time to bootstrap, and the nodes part when none of them gets blocks.
  */
-import type { Ms } from '../../../base/brand.ts';
-import { type ChainReport, syncedEpochsMax } from '../../../wire/chain-report.ts';
+import type { Ms } from '#base/brand.ts';
+import { type ChainReport, syncedEpochsMax } from '#base/wire/fleet/chain-report.ts';
 
 type Linked = Pick<ChainReport, 'height' | 'epochsBehind' | 'addresses'>;
 

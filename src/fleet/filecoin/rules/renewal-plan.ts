@@ -2,9 +2,9 @@
  * Turns an operator's order into the plan of a renewal. No plan downloads from a host that the
  * operator has not named or configured: a public archive is only proposed, in a refusal.
  */
-import { AgentError } from '../../../base/error.ts';
-import { archiveOf } from '../../../wire/chain-archives.ts';
-import type { RenewalOrder } from '../../../wire/daemon-message.ts';
+import { AgentError } from '#base/error.ts';
+import { archiveOf } from '#base/wire/fleet/chain-archives.ts';
+import type { RenewalOrder } from '#base/wire/fleet/daemon-message.ts';
 
 /** Where a snapshot comes from, unless a member has a verified copy of it. */
 export type SnapshotOrigin =

@@ -1,6 +1,7 @@
 /** Decides whether a renewal fits on the disks, and whether an export fits in a donor's memory. */
-import { sizeOf } from '../../../base/words.ts';
-import { archiveOf } from '../../../wire/chain-archives.ts';
+
+import { archiveOf } from '#base/wire/fleet/chain-archives.ts';
+import { sizeOf } from '#base/words.ts';
 
 /** An estimate of what Lotus's database adds to the blocks. */
 const storeFactor = 1.25;

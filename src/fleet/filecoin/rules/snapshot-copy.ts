@@ -1,6 +1,6 @@
 /** The one snapshot that a node has on its disk: what is known of it, and how long it stays. */
-import type { Ms } from '../../../base/brand.ts';
-import type { SnapshotOffer } from '../../../wire/snapshot-message.ts';
+import type { Ms } from '#base/brand.ts';
+import type { SnapshotOffer } from '#base/wire/fleet/snapshot-message.ts';
 
 /** A file that no renewal has used for this long is deleted. */
 export const copyLastsMs: Ms = 86_400_000;

@@ -3,10 +3,10 @@
  * checked snapshot, and back if that does not sync. It acts on the stage of the note in the
  * repository (daemons/lotus/chain-store.ts), so it can begin anew after a restart of the agent.
  */
-import type { Ms } from '../../../base/brand.ts';
-import { plural } from '../../../base/words.ts';
-import type { ChainReport } from '../../../wire/chain-report.ts';
-import { chainStateText } from '../../../wording/chain-text.ts';
+import type { Ms } from '#base/brand.ts';
+import type { ChainReport } from '#base/wire/fleet/chain-report.ts';
+import { chainStateText } from '#base/wording/chain-text.ts';
+import { plural } from '#base/words.ts';
 
 /** A balancer needs a few checks to take a node out, and again to put it back. */
 export const balancerMs: Ms = 4000;

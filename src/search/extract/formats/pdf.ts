@@ -1,5 +1,5 @@
 /** Reads the pages of a PDF with their form values, comments and links, and its attachments. */
-import { AgentError } from '../../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { joinBrokenWords } from '../../plan/normalize.ts';
 import { unpackedBytesMax } from '../limits.ts';
 import {

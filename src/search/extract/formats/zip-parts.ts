@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { unescape as decodePercents } from 'node:querystring';
 import { buffer } from 'node:stream/consumers';
 import { type Entry, fromBufferPromise } from 'yauzl';
-import { AgentError } from '../../../base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { declaredCharset, wideCharsetOf } from '../decode-text.ts';
 import { unpackedBytesMax, zipEntriesMax } from '../limits.ts';
 import { unreadable } from '../text-sink.ts';

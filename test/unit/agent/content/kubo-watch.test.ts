@@ -1,9 +1,9 @@
 /** When the content engine may use this machine's kubo, and the reason when it may not. */
 import { expect, onTestFinished, test } from 'vitest';
-import { createKuboWatch } from '../../../../src/agent/content/kubo-watch.ts';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { DaemonView, Finding } from '../../../../src/daemons/api.ts';
-import { refusalFinding } from '../../../../src/daemons/authorization.ts';
+import { createKuboWatch } from '#agent/content/kubo-watch.ts';
+import { AgentError } from '#base/error.ts';
+import type { DaemonView, Finding } from '#daemons/api.ts';
+import { refusalFinding } from '#daemons/authorization.ts';
 import { serve } from '../../../http-server.ts';
 
 /** The link to a running kubo with this finding, and the calls that it got. */

@@ -3,11 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import {
-  createNodeEngine,
-  type NodeEngineDeps,
-} from '../../../../src/agent/content/node-engine.ts';
-import { type Config, loadConfig } from '../../../../src/node/config/config.ts';
+import { createNodeEngine, type NodeEngineDeps } from '#agent/content/node-engine.ts';
+import { type Config, loadConfig } from '#cluster/config/config.ts';
 import { freePorts } from '../../../e2e/ports.ts';
 
 /** An engine as the configuration wants it, with these settings of content. */

@@ -1,9 +1,9 @@
 import { Registry } from '@prometheus-io/client';
 import { expect, onTestFinished, test } from 'vitest';
-import { serveGateway } from '../../../../src/agent/ports/public-gateway.ts';
-import { gatewaySchema } from '../../../../src/node/config/gateway-schema.ts';
-import { publicUrlOf, shareUrlOf } from '../../../../src/publish/address.ts';
-import { createTestAgent } from '../../http/test-agent.ts';
+import { serveGateway } from '#agent/ports/public-gateway.ts';
+import { gatewaySchema } from '#cluster/config/gateway-schema.ts';
+import { publicUrlOf, shareUrlOf } from '#files/publish/address.ts';
+import { createTestAgent } from '../../api/http/test-agent.ts';
 
 test.each([
   ['example.org', 'https://blog.example.org/'],

@@ -1,7 +1,7 @@
 /** What is told to others as the status port's URL. */
 import type { NetworkInterfaceInfo } from 'node:os';
 import { expect, test } from 'vitest';
-import { statusUrlOf } from '../../../../src/agent/ports/status-url.ts';
+import { statusUrlOf } from '#agent/ports/status-url.ts';
 
 const address = (text: string, internal = false): NetworkInterfaceInfo => {
   const rest = { address: text, netmask: '', mac: '', internal, cidr: null };

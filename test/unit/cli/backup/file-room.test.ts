@@ -2,8 +2,8 @@
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { checkRoom } from '../../../../src/cli/backup/file-room.ts';
-import type { Client } from '../../../../src/client/index.ts';
+import type { Client } from '#api/client/index.ts';
+import { checkRoom } from '#cli/backup/file-room.ts';
 
 const huge = 2 ** 60;
 

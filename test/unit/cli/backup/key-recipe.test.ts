@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { normalised } from '../../../../src/cli/passphrase.ts';
-import { typedForm } from '../../../../src/system/age.ts';
+import { typedForm } from '#base/system/age.ts';
+import { normalised } from '#cli/passphrase.ts';
 import { needs } from '../../../machine.ts';
 import { scratchHome } from '../command-line.ts';
 

@@ -3,14 +3,14 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { installJob, removeJob } from '../../../../src/cli/backup/nightly-job.ts';
+import { installJob, removeJob } from '#cli/backup/nightly-job.ts';
 import {
   inUtc,
   type NightlyJob,
   scriptText,
   timeOf,
   timerText,
-} from '../../../../src/cli/backup/nightly-texts.ts';
+} from '#cli/backup/nightly-texts.ts';
 import { leaveOut } from '../../../machine.ts';
 import { scratchHome } from '../command-line.ts';
 

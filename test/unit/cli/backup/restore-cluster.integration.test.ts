@@ -1,13 +1,13 @@
 /** A whole restore whose newest snapshot was made in an outage, and lacks keys or blocks. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { isComplete } from '../../../../src/backup/snapshots.ts';
-import { vaultRow } from '../../../../src/node/trust/ca/vault.ts';
-import { withSealedKeys } from '../../../../src/operations/recovery/name-keys.ts';
-import { apiTokenRow, apiTokenRows } from '../../../../src/wire/api-token.ts';
-import { defineRow } from '../../../../src/wire/row.ts';
-import { s3SeedRow, seedIdOf, seedInBackup } from '../../../../src/wire/s3-key.ts';
-import { fakeCluster, passphrase } from '../../backup/fake-cluster.ts';
+import { defineRow } from '#base/wire/row.ts';
+import { apiTokenRow, apiTokenRows } from '#base/wire/trust/api-token.ts';
+import { s3SeedRow, seedIdOf, seedInBackup } from '#base/wire/trust/s3-key.ts';
+import { vaultRow } from '#cluster/trust/ca/vault.ts';
+import { isComplete } from '#files/backup/snapshots.ts';
+import { withSealedKeys } from '#fleet/operations/recovery/name-keys.ts';
+import { fakeCluster, passphrase } from '../../files/backup/fake-cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 const seed = Buffer.alloc(32, 1);

@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import { expect, test } from 'vitest';
-import { isOwnUrl } from '../../../../src/cli/client/is-loopback.ts';
+import { isOwnUrl } from '#cli/client/is-loopback.ts';
 
 const interfaces = {
   eth0: [{ address: '10.0.0.7' }, { address: '2001:db8::7' }] as NetworkInterfaceInfo[],

@@ -3,9 +3,9 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { askUntil } from '../../../../src/cli/client/poll.ts';
-import { connect } from '../../../../src/client/connect.ts';
+import { connect } from '#api/client/connect.ts';
+import { AgentError } from '#base/error.ts';
+import { askUntil } from '#cli/client/poll.ts';
 
 const done = (answer: { drained: boolean }): boolean => answer.drained;
 

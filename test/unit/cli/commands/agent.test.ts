@@ -1,7 +1,7 @@
 /** How an agent ends, and how it starts itself again, as after `recover`. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { startAgainBy, watchForEnd } from '../../../../src/cli/commands/agent.ts';
+import { startAgainBy, watchForEnd } from '#cli/commands/agent.ts';
 
 const signals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 let before: unknown[][];

@@ -1,8 +1,8 @@
 /** `authority ls`, `rotate` and `retire` as a person sees them, over a real port. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runProgram } from '../../../../src/cli/program.ts';
-import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
-import { createTestAgent, token } from '../../http/test-agent.ts';
+import { createHttpServer, type HttpServer } from '#api/http/server/server.ts';
+import { runProgram } from '#cli/program.ts';
+import { createTestAgent, token } from '../../api/http/test-agent.ts';
 
 let port: HttpServer;
 let url = '';

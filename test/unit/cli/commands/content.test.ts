@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { isExcluded } from '../../../../src/system/exclude.ts';
+import { isExcluded } from '#base/system/exclude.ts';
 import { commandLine } from '../command-line.ts';
 
 const cidIn = ({ out }: { out: string }): string => out.split(' ')[0] ?? '';

@@ -2,9 +2,9 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { Command } from 'commander';
 import { expect, test, vi } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { Context } from '../../../../src/cli/command.ts';
-import { addEventsCommand } from '../../../../src/cli/commands/events.ts';
+import { AgentError } from '#base/error.ts';
+import type { Context } from '#cli/command.ts';
+import { addEventsCommand } from '#cli/commands/events.ts';
 import { commandLine } from '../command-line.ts';
 
 test('the last events of a type are found behind thousands of others', async () => {

@@ -2,11 +2,11 @@
 import { chmodSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { addedAgainRows, addedNameRows } from '../../../../src/catalog/added-names.ts';
-import { queries } from '../../../../src/catalog/queries.ts';
-import type { FilePage } from '../../../../src/client/index.ts';
-import { removeOrphanedNames } from '../../../../src/pins/added-names.ts';
+import type { FilePage } from '#api/client/index.ts';
+import { AgentError } from '#base/error.ts';
+import { addedAgainRows, addedNameRows } from '#cluster/catalog/pins/added-names.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { removeOrphanedNames } from '#files/pins/added-names.ts';
 import { useStoredName } from './stored-name.ts';
 
 const withName = await useStoredName();

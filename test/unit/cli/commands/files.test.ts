@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { createClient, type FileEntry, type FilePage } from '../../../../src/client/index.ts';
-import { listFiles } from '../../../../src/mcp/content-tools.ts';
-import { localRead } from '../../../../src/pins/api.ts';
-import { token } from '../../http/test-agent.ts';
+import { createClient, type FileEntry, type FilePage } from '#api/client/index.ts';
+import { listFiles } from '#api/mcp/content-tools.ts';
+import { AgentError } from '#base/error.ts';
+import { localRead } from '#files/pins/api.ts';
+import { token } from '../../api/http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 
 const withName = await useStoredName();

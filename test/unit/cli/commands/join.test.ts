@@ -5,19 +5,19 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { joinAndStart } from '../../../../src/cli/commands/join.ts';
-import { processIo } from '../../../../src/cli/io.ts';
-import { encodeJoinToken } from '../../../../src/wire/join-token.ts';
+import { AgentError } from '#base/error.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
   helloSchema,
-} from '../../../../src/wire/node-message.ts';
-import { certify, clusterId, pair } from '../../node/credentials.ts';
+} from '#base/wire/cluster/node-message.ts';
+import { encodeJoinToken } from '#base/wire/trust/join-token.ts';
+import { joinAndStart } from '#cli/commands/join.ts';
+import { processIo } from '#cli/io.ts';
+import { certify, clusterId, pair } from '../../cluster/node/credentials.ts';
 
 const master = vi.hoisted(() => ({ dial: vi.fn(), request: vi.fn() }));
-vi.mock('../../../../src/mesh/mesh.ts', () => ({
+vi.mock('#cluster/mesh/mesh.ts', () => ({
   createMesh: async () => ({ ...master, start: vi.fn(), stop: vi.fn() }),
 }));
 

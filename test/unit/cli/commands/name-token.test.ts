@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createClient } from '../../../../src/client/index.ts';
-import { openMcpPort } from '../../../../src/http/server/mcp-port.ts';
-import { token } from '../../http/test-agent.ts';
+import { createClient } from '#api/client/index.ts';
+import { openMcpPort } from '#api/http/server/mcp-port.ts';
+import { token } from '../../api/http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 
 const setUp = await useStoredName();

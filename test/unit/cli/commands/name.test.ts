@@ -1,8 +1,8 @@
 /** What the commands on a name tell a person. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { createConfirm } from '../../../../src/node/replica/confirmations.ts';
+import { AgentError } from '#base/error.ts';
+import { createConfirm } from '#cluster/replica/confirmations.ts';
 import { useStoredName } from './stored-name.ts';
 
 const setUp = await useStoredName();

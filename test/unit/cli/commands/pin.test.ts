@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { pinsText, pinText } from '../../../../src/cli/commands/pin.ts';
-import type { Pin } from '../../../../src/client/index.ts';
+import type { Pin } from '#api/client/index.ts';
+import { pinsText, pinText } from '#cli/commands/pin.ts';
 
 const plain: Pin = {
   cid: 'bafyone',

@@ -1,8 +1,8 @@
 /** The `share` commands. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { localRead } from '../../../../src/pins/api.ts';
-import { token } from '../../http/test-agent.ts';
+import { localRead } from '#files/pins/api.ts';
+import { token } from '../../api/http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 
 const setUp = await useStoredName();

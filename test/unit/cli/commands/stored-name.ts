@@ -1,9 +1,9 @@
 /** The command line against a node with a real catalog and content engine, and the name `app`. */
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
+import { token, useEngine } from '../../api/http/test-agent.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
-import { token, useEngine } from '../../http/test-agent.ts';
-import { useNodes } from '../../names/cluster.ts';
+import { useNodes } from '../../files/names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 export async function useStoredName() {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { textWithoutSecrets } from '../../../../src/cli/commands/support-bundle.ts';
+import { textWithoutSecrets } from '#cli/commands/support-bundle.ts';
 
 test.each([
   [`secret is ${'ab'.repeat(32)}`, 'secret is REMOVED'],

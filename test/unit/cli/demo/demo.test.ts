@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { tryText } from '../../../../src/cli/demo/demo.ts';
+import { tryText } from '#cli/demo/demo.ts';
 
 test("the walk-through's line sets its variables in a shell, whatever the folder's name", () => {
   const viewer = { data: "/tmp/ann's $HOME", statusUrl: 'http://127.0.0.1:9101', pid: () => 7 };

@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { demoPartsOf } from '../../../../src/cli/demo/content.ts';
-import { lockDemo, prepareWorkspace } from '../../../../src/cli/demo/workspace.ts';
+import { demoPartsOf } from '#cli/demo/content.ts';
+import { lockDemo, prepareWorkspace } from '#cli/demo/workspace.ts';
 
 let folder: string;
 beforeEach(() => {

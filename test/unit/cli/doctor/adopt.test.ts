@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import { findInstalls, proposalOf } from '../../../../src/cli/doctor/adopt.ts';
-import { urlOf } from '../../../../src/daemons/listen-address.ts';
-import { loadConfig } from '../../../../src/node/config/config.ts';
+import { findInstalls, proposalOf } from '#cli/doctor/adopt.ts';
+import { loadConfig } from '#cluster/config/config.ts';
+import { urlOf } from '#daemons/listen-address.ts';
 import { needs } from '../../../machine.ts';
 
 let home: string;

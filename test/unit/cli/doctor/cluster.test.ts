@@ -1,9 +1,9 @@
 /** What `doctor` makes of an agent's pages: each trouble alone is one finding with its remedy. */
 
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { checkCluster, findingsOf, type Page } from '../../../../src/cli/doctor/cluster.ts';
-import { connect } from '../../../../src/client/connect.ts';
+import { connect } from '#api/client/connect.ts';
+import { AgentError } from '#base/error.ts';
+import { checkCluster, findingsOf, type Page } from '#cli/doctor/cluster.ts';
 
 const fine: Page = {
   node: { name: 'm1' },

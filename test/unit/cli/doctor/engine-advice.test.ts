@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { engineFinding } from '../../../../src/cli/doctor/engine-advice.ts';
+import { engineFinding } from '#cli/doctor/engine-advice.ts';
 
 const installs = [{ type: 'ipfs' }, { type: 'ipfs_cluster_service' }] as const;
 

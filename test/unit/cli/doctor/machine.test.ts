@@ -11,8 +11,8 @@ import {
   fileSystemFindings,
   type Listening,
   usualPorts,
-} from '../../../../src/cli/doctor/machine.ts';
-import { listeningPorts } from '../../../../src/daemons/port-table.ts';
+} from '#cli/doctor/machine.ts';
+import { listeningPorts } from '#daemons/port-table.ts';
 import { needs } from '../../../machine.ts';
 
 let folder: string;

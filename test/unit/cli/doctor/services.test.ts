@@ -3,9 +3,9 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { scriptText } from '../../../../src/cli/backup/nightly-texts.ts';
-import { lostPrograms } from '../../../../src/cli/doctor/services.ts';
-import { unitText } from '../../../../src/cli/service-unit.ts';
+import { scriptText } from '#cli/backup/nightly-texts.ts';
+import { lostPrograms } from '#cli/doctor/services.ts';
+import { unitText } from '#cli/service-unit.ts';
 
 let root: string;
 beforeEach(() => {

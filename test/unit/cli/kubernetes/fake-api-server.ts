@@ -1,7 +1,7 @@
 /** An API server in memory, with resource versions. test/containers uses the real one. */
 import type { z } from 'zod';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { ApiServer } from '../../../../src/cli/kubernetes/api-server.ts';
+import { AgentError } from '#base/error.ts';
+import type { ApiServer } from '#cli/kubernetes/api-server.ts';
 
 interface Stored {
   metadata?: { resourceVersion?: string };

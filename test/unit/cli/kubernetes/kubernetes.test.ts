@@ -3,14 +3,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { type ApiServer, ownPod } from '../../../../src/cli/kubernetes/api-server.ts';
-import { type AdmittingAgent, admitPods } from '../../../../src/cli/kubernetes/duties.ts';
-import { publishLeader } from '../../../../src/cli/kubernetes/leader-endpoint.ts';
-import { readEntry, readRecord, writeJoinEntry } from '../../../../src/cli/kubernetes/objects.ts';
-import { prepareOnce } from '../../../../src/cli/kubernetes/prepare.ts';
-import { loadConfig } from '../../../../src/node/config/config.ts';
-import { openDataFolder } from '../../../../src/node/datadir/data-folder.ts';
+import { AgentError } from '#base/error.ts';
+import { type ApiServer, ownPod } from '#cli/kubernetes/api-server.ts';
+import { type AdmittingAgent, admitPods } from '#cli/kubernetes/duties.ts';
+import { publishLeader } from '#cli/kubernetes/leader-endpoint.ts';
+import { readEntry, readRecord, writeJoinEntry } from '#cli/kubernetes/objects.ts';
+import { prepareOnce } from '#cli/kubernetes/prepare.ts';
+import { loadConfig } from '#cluster/config/config.ts';
+import { openDataFolder } from '#cluster/datadir/data-folder.ts';
 import { createFakeApiServer } from './fake-api-server.ts';
 
 /** A master's pod with an empty volume. */

@@ -1,6 +1,6 @@
 /** How the command `lock` ends when it starts no job. */
 import { expect, test, vi } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { commandLine } from '../command-line.ts';
 
 async function withLocks(locks: object) {

@@ -3,12 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { processesOf } from '../../../../src/cli/lock/job-processes.ts';
-import {
-  type ListedProcess,
-  listedByPs,
-  processTable,
-} from '../../../../src/cli/lock/process-table.ts';
+import { processesOf } from '#cli/lock/job-processes.ts';
+import { type ListedProcess, listedByPs, processTable } from '#cli/lock/process-table.ts';
 import { leaveOut } from '../../../machine.ts';
 
 const job = { guard: 10, started: 100, mark: 'MARK' };

@@ -1,8 +1,8 @@
 /** How long the release of a lock is tried, and what it says. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { ErrorCode } from '../../../../src/base/error.ts';
-import { release } from '../../../../src/cli/lock/release.ts';
-import { ClientError } from '../../../../src/client/index.ts';
+import { ClientError } from '#api/client/index.ts';
+import type { ErrorCode } from '#base/error.ts';
+import { release } from '#cli/lock/release.ts';
 
 /** Each attempt takes 4 s and gets the next answer; the last one repeats. */
 async function released(hasStarted: boolean, ...answers: (ErrorCode | boolean)[]) {

@@ -1,6 +1,6 @@
 /** What the job gets for the signals that the command `lock` gets. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { watchSignals } from '../../../../src/cli/lock/signals.ts';
+import { watchSignals } from '#cli/lock/signals.ts';
 
 test.each([
   ['stop', 'SIGTERM', ['SIGTERM', 'SIGKILL']],

@@ -12,10 +12,10 @@ import {
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { localTreeOf } from '../../../../src/cli/local-tree.ts';
-import { deltaCar } from '../../../../src/cli/sync/delta.ts';
-import { emptyCache, readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
-import { localDagOf } from '../../../../src/cli/sync/local-dag.ts';
+import { localTreeOf } from '#cli/local-tree.ts';
+import { deltaCar } from '#cli/sync/delta.ts';
+import { emptyCache, readCache, writeCache } from '#cli/sync/file-cache.ts';
+import { localDagOf } from '#cli/sync/local-dag.ts';
 import { scratchHome } from '../command-line.ts';
 
 function setUp() {

@@ -4,11 +4,11 @@ import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { bytesOf } from '../../../conformance/content.ts';
+import { token } from '../../api/http/test-agent.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
-import { token } from '../../http/test-agent.ts';
-import { useNodes } from '../../names/cluster.ts';
+import { useNodes } from '../../files/names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 const nodeOf = useNodes();

@@ -2,15 +2,15 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { present } from '../../../../src/base/assert.ts';
-import type { TreeItem } from '../../../../src/cli/local-tree.ts';
-import { localTreeOf } from '../../../../src/cli/local-tree.ts';
-import { unreadablePath } from '../../../../src/cli/stable-file.ts';
-import { emptyCache } from '../../../../src/cli/sync/file-cache.ts';
-import { finderIn } from '../../../../src/cli/sync/file-table.ts';
-import { type LocalDag, localDagOf } from '../../../../src/cli/sync/local-dag.ts';
-import { type Outline, outlineOf } from '../../../../src/cli/sync/stored-version.ts';
-import { type WatchDeps, watchFolder } from '../../../../src/cli/sync/watch-folder.ts';
+import { present } from '#base/assert.ts';
+import type { TreeItem } from '#cli/local-tree.ts';
+import { localTreeOf } from '#cli/local-tree.ts';
+import { unreadablePath } from '#cli/stable-file.ts';
+import { emptyCache } from '#cli/sync/file-cache.ts';
+import { finderIn } from '#cli/sync/file-table.ts';
+import { type LocalDag, localDagOf } from '#cli/sync/local-dag.ts';
+import { type Outline, outlineOf } from '#cli/sync/stored-version.ts';
+import { type WatchDeps, watchFolder } from '#cli/sync/watch-folder.ts';
 import { scratchHome } from '../command-line.ts';
 
 const over = new Error('the script is over');

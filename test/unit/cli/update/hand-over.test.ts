@@ -1,9 +1,9 @@
 /** Root must not run code that the owner of a data folder can write. */
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { processIo } from '../../../../src/cli/io.ts';
-import { handOver } from '../../../../src/cli/update/hand-over.ts';
-import { updateFolder, updateStateFile } from '../../../../src/system/release.ts';
+import { updateFolder, updateStateFile } from '#base/system/release.ts';
+import { processIo } from '#cli/io.ts';
+import { handOver } from '#cli/update/hand-over.ts';
 import { scratchHome } from '../command-line.ts';
 
 test('only the owner of a data folder reads which release it names', async () => {

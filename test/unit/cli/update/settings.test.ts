@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { processIo } from '../../../../src/cli/io.ts';
-import { dataFolderOf } from '../../../../src/cli/update/launcher.ts';
-import { recordSettings, updateSettings } from '../../../../src/cli/update/settings.ts';
-import { offerOf } from '../../../../src/cli/update/source.ts';
+import { processIo } from '#cli/io.ts';
+import { dataFolderOf } from '#cli/update/launcher.ts';
+import { recordSettings, updateSettings } from '#cli/update/settings.ts';
+import { offerOf } from '#cli/update/source.ts';
 
 const data = mkdtempSync(join(tmpdir(), 'bellwether-update-'));
 afterAll(() => rmSync(data, { recursive: true }));

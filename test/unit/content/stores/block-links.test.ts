@@ -1,8 +1,8 @@
 /** The table of links on its own. Its blocks have rows, and no bytes. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { createBlockLinks, rowsAtOnce } from '../../../../src/content/stores/block-links.ts';
-import { isSpan, nodeOfBlock, wholenessOf } from '../../../../src/content/stores/stored-states.ts';
+import { createBlockLinks, rowsAtOnce } from '#content/stores/block-links.ts';
+import { isSpan, nodeOfBlock, wholenessOf } from '#content/stores/stored-states.ts';
 import { folderBlock, rawBlock } from '../dag-blocks.ts';
 import { keyOf, openMemoryStorage } from '../memory-storage.ts';
 

@@ -2,20 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { present } from '../../../../src/base/assert.ts';
-import {
-  collectGarbage,
-  createCollector,
-  discardGcLease,
-} from '../../../../src/content/pins/gc.ts';
-import type { BlockLinks } from '../../../../src/content/stores/block-links.ts';
-import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
-import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
-import {
-  type BlockFiles,
-  createBlockFiles,
-} from '../../../../src/content/stores/embedded/block-files.ts';
-import { createSemaphore } from '../../../../src/system/semaphore.ts';
+import { present } from '#base/assert.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { collectGarbage, createCollector, discardGcLease } from '#content/copies/gc.ts';
+import type { BlockLinks } from '#content/stores/block-links.ts';
+import { type BlockStore, createBlockStore } from '#content/stores/block-store.ts';
+import { type ContentDb, openContentDb } from '#content/stores/content-db.ts';
+import { type BlockFiles, createBlockFiles } from '#content/stores/embedded/block-files.ts';
 import { completeBlock, tablesOf } from '../stored-pins.ts';
 
 const block = (n: number, bytes = 1000): Uint8Array => new Uint8Array(bytes).fill(n);

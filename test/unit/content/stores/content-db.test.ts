@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openContentDb } from '../../../../src/content/stores/content-db.ts';
+import { openContentDb } from '#content/stores/content-db.ts';
 
 test('a full disk is reported as such, and the next transaction works', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-content-'));

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createDiskQuota } from '../../../../src/content/stores/disk-quota.ts';
+import { createDiskQuota } from '#content/stores/disk-quota.ts';
 
 test('a full disk has no fewer than 0 bytes free', () => {
   const taken = () => ({ bytes: 0, writingBytes: 500 });

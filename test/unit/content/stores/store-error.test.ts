@@ -1,6 +1,6 @@
 /** A failure of the disk is never called a bug. */
 import { expect, test } from 'vitest';
-import { storeError } from '../../../../src/content/stores/store-error.ts';
+import { storeError } from '#content/stores/store-error.ts';
 
 const system = (code: string, errno: number) => ({ code, errno, syscall: 'write', path: '/a/b' });
 

@@ -1,6 +1,6 @@
 /** The numbers are a stored format, so these tests spell them out. */
 import { expect, test } from 'vitest';
-import * as states from '../../../../src/content/stores/stored-states.ts';
+import * as states from '#content/stores/stored-states.ts';
 
 test.each([
   [-1, 'pin'],

@@ -1,7 +1,7 @@
 /** When a store counts as one that fails every write. */
 import { expect, test } from 'vitest';
-import type { BlockFiles } from '../../../../src/content/stores/embedded/block-files.ts';
-import { PostponedWrite, watchWrites } from '../../../../src/content/stores/write-watch.ts';
+import type { BlockFiles } from '#content/stores/embedded/block-files.ts';
+import { PostponedWrite, watchWrites } from '#content/stores/write-watch.ts';
 
 const [small, large] = [new Uint8Array(10), new Uint8Array(300_000)];
 

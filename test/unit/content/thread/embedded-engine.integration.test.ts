@@ -14,10 +14,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { present } from '../../../../src/base/assert.ts';
-import type { AddEntry, ContentEngine } from '../../../../src/content/api.ts';
-import { readCar } from '../../../../src/content/formats/car-file.ts';
-import type { EngineEvent } from '../../../../src/content/thread/embedded-engine.ts';
+import { present } from '#base/assert.ts';
+import type { AddEntry, ContentEngine } from '#content/api.ts';
+import { readCar } from '#content/ipld/car-file.ts';
+import type { EngineEvent } from '#content/thread/embedded-engine.ts';
 import {
   bytesOf,
   entriesOf,
@@ -27,7 +27,7 @@ import {
   readAll,
 } from '../../../conformance/content.ts';
 import { embeddedBlocks } from '../../../e2e/stored-blocks.ts';
-import { until } from '../../mesh/cluster.ts';
+import { until } from '../../cluster/mesh/cluster.ts';
 import { rawBlock } from '../dag-blocks.ts';
 import {
   createEnginePlace,

@@ -4,10 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { expect, test, vi } from 'vitest';
-import {
-  createEmbeddedEngine,
-  spawnContentWorker,
-} from '../../../../src/content/thread/embedded-engine.ts';
+import { createEmbeddedEngine, spawnContentWorker } from '#content/thread/embedded-engine.ts';
 
 test('it is tried again until there is one', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-content-'));

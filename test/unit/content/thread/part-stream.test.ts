@@ -6,7 +6,7 @@ import {
   createPartWriter,
   partBytesMax,
   type StreamPart,
-} from '../../../../src/content/thread/part-stream.ts';
+} from '#content/thread/part-stream.ts';
 
 const part = (bytes: number): StreamPart => ({
   path: 'p',

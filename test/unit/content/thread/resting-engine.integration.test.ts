@@ -3,13 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type MemberFacts, noMemberFacts } from '../../../../src/content/api.ts';
+import { type MemberFacts, noMemberFacts } from '#content/api.ts';
 import {
   createEmbeddedEngine,
   type EngineEvent,
   spawnContentWorker,
-} from '../../../../src/content/thread/embedded-engine.ts';
-import { createRestingEngine } from '../../../../src/content/thread/resting-engine.ts';
+} from '#content/thread/embedded-engine.ts';
+import { createRestingEngine } from '#content/thread/resting-engine.ts';
 import { bytesOf, entriesOf, readAll } from '../../../conformance/content.ts';
 import { createEnginePlace, type EngineFixture } from '../engine-fixture.ts';
 

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { smallFileOf } from '../../../../src/content/thread/small-file.ts';
+import { smallFileOf } from '#content/thread/small-file.ts';
 
 const entriesOf = (files: readonly (readonly number[])[]) =>
   Readable.from(

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createAdmission } from '../../../../src/content/transfer/admission.ts';
+import { createAdmission } from '#content/transfer/admission.ts';
 
 test('a listed host is admitted at once, and a waiting one as soon as it is listed', async () => {
   const admission = createAdmission(60_000);

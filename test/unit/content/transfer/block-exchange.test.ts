@@ -3,14 +3,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { noMemberFacts } from '../../../../src/content/api.ts';
-import { rawCode } from '../../../../src/content/formats/cid-text.ts';
-import {
-  type BlockExchange,
-  createBlockExchange,
-} from '../../../../src/content/transfer/block-exchange.ts';
-import type { ContentHost } from '../../../../src/content/transfer/content-host.ts';
-import type { Want } from '../../../../src/content/transfer/transport.ts';
+import { noMemberFacts } from '#content/api.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
+import { type BlockExchange, createBlockExchange } from '#content/transfer/block-exchange.ts';
+import type { ContentHost } from '#content/transfer/content-host.ts';
+import type { Want } from '#content/transfer/transport.ts';
 
 const block = new Uint8Array(1);
 let nowMs = 0;

@@ -8,17 +8,14 @@ import { generateKeyPair } from '@libp2p/crypto/keys';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type BlockKey, blockKey, rawCode } from '../../../../src/content/formats/cid-text.ts';
-import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
-import {
-  type ContentHost,
-  createContentHost,
-} from '../../../../src/content/transfer/content-host.ts';
-import type { Want } from '../../../../src/content/transfer/transport.ts';
-import { encodeGossip } from '../../../../src/wire/gossip.ts';
-import { onlyNetworkKey } from '../../../../src/wire/network-key.ts';
+import { encodeGossip } from '#base/wire/cluster/gossip.ts';
+import { onlyNetworkKey } from '#base/wire/trust/network-key.ts';
+import { type BlockKey, blockKey, rawCode } from '#content/ipld/cid-text.ts';
+import type { BlockStore } from '#content/stores/block-store.ts';
+import { type ContentHost, createContentHost } from '#content/transfer/content-host.ts';
+import type { Want } from '#content/transfer/transport.ts';
 import { bytesOf, entriesOf, readAll } from '../../../conformance/content.ts';
-import { onCard, silentAddresses, silentNetwork } from '../../mesh/network.ts';
+import { onCard, silentAddresses, silentNetwork } from '../../cluster/mesh/network.ts';
 import { createEnginePlace, type EngineFixture, meet, whenAll } from '../engine-fixture.ts';
 
 let place: EngineFixture;

@@ -3,9 +3,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { rawCode } from '../../../../src/content/formats/cid-text.ts';
-import { createBlockExchange } from '../../../../src/content/transfer/block-exchange.ts';
-import type { ContentHost } from '../../../../src/content/transfer/content-host.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
+import { createBlockExchange } from '#content/transfer/block-exchange.ts';
+import type { ContentHost } from '#content/transfer/content-host.ts';
 
 const block = Uint8Array.of(1);
 const root = CID.createV1(rawCode, await sha256.digest(block));

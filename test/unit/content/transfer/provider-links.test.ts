@@ -1,8 +1,8 @@
 /** Whom a content host dials, whom it asks to dial, and which links it gives up. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { createProviderLinks } from '../../../../src/content/transfer/provider-links.ts';
-import type { Provider } from '../../../../src/wire/provider.ts';
+import type { Provider } from '#base/wire/provider.ts';
+import { createProviderLinks } from '#content/transfer/provider-links.ts';
 
 const at = (net: string, i: number): Provider => ({
   peerId: `${net}-${i}`,

@@ -1,6 +1,6 @@
 /** The token bucket of the blocks that go to other zones. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { createSendLimit } from '../../../../src/content/transfer/send-limit.ts';
+import { createSendLimit } from '#content/transfer/send-limit.ts';
 
 afterEach(() => void vi.useRealTimers());
 

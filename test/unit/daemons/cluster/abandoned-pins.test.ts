@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createAbandonWatch } from '../../../../src/daemons/cluster/abandoned-pins.ts';
+import { createAbandonWatch } from '#daemons/cluster/abandoned-pins.ts';
 import { scratchHome } from '../../cli/command-line.ts';
 
 test("a peer must restart if kubo goes on with a pin that it has dropped, and not for others' pins", async () => {

@@ -1,9 +1,6 @@
 /** When a follower's pinset counts as parted from the leader's. */
 import { expect, test } from 'vitest';
-import {
-  createComparison,
-  createDivergenceWatch,
-} from '../../../../src/daemons/cluster/divergence.ts';
+import { createComparison, createDivergenceWatch } from '#daemons/cluster/divergence.ts';
 
 test.each([
   ['pinned', false, true],

@@ -1,10 +1,6 @@
 /** What ipfs-cluster is started with: it exits at one address or peer that it can't read. */
 import { expect, test } from 'vitest';
-import {
-  type FederationPeer,
-  peerAddresses,
-  trustedPeers,
-} from '../../../../src/daemons/cluster/federation.ts';
+import { type FederationPeer, peerAddresses, trustedPeers } from '#daemons/cluster/federation.ts';
 import { peerIdFor } from './peer-names.ts';
 
 const at = '/ip4/10.0.0.1/tcp/9096';

@@ -11,9 +11,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { DaemonContext } from '../../../../src/daemons/api.ts';
-import type { Federation } from '../../../../src/daemons/cluster/federation.ts';
-import { createClusterFollowAdapter } from '../../../../src/daemons/cluster/follow.ts';
+import type { DaemonContext } from '#daemons/api.ts';
+import type { Federation } from '#daemons/cluster/federation.ts';
+import { createClusterFollowAdapter } from '#daemons/cluster/follow.ts';
 
 vi.mock('node:fs', async (importOriginal) => {
   const real = await importOriginal<typeof import('node:fs')>();

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { followSchema, peerIdOf } from '../../../../src/daemons/cluster/foreign.ts';
-import { createForeignPeers } from '../../../../src/daemons/cluster/foreign-peers.ts';
+import { followSchema, peerIdOf } from '#daemons/cluster/foreign.ts';
+import { createForeignPeers } from '#daemons/cluster/foreign-peers.ts';
 
 const id = '12D3KooWSbmGpqfDss5KCijqhRMPgsBqdGE2Yng3pVDU1v7KKxTp';
 const secret = 'ab'.repeat(32);

@@ -5,7 +5,7 @@ import {
   followIssues,
   followSchema,
   peerIdOf,
-} from '../../../../src/daemons/cluster/foreign.ts';
+} from '#daemons/cluster/foreign.ts';
 
 const id = '12D3KooWSbmGpqfDss5KCijqhRMPgsBqdGE2Yng3pVDU1v7KKxTp';
 

@@ -5,7 +5,7 @@ import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { kuboProblems, removeStaleSocket } from '../../../../src/daemons/cluster/home.ts';
+import { kuboProblems, removeStaleSocket } from '#daemons/cluster/home.ts';
 
 const place = (own: string | null, settings: Record<string, string> = {}) => ({
   options: { settings },

@@ -1,7 +1,7 @@
 /** Which settings of ipfs-cluster get a warning from `config check`. */
 import { expect, test } from 'vitest';
-import type { DaemonsOptions } from '../../../../src/daemons/options.ts';
-import { checkDaemons } from '../../../../src/daemons/preflight.ts';
+import type { DaemonsOptions } from '#daemons/options.ts';
+import { checkDaemons } from '#daemons/preflight.ts';
 
 test.each([
   ['CLUSTER_STATELESS_CONCURRENTPINS', null],

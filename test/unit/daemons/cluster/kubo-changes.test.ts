@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { kuboChangesIn } from '../../../../src/daemons/cluster/kubo-changes.ts';
+import { kuboChangesIn } from '#daemons/cluster/kubo-changes.ts';
 
 test('a pin, an unpin and the new pin of an update are changes', async () => {
   const lines = [

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Federation } from '../../../../src/daemons/cluster/federation.ts';
-import { createClusterFollowAdapter } from '../../../../src/daemons/cluster/follow.ts';
-import { createClusterServiceAdapter } from '../../../../src/daemons/cluster/service.ts';
-import { createDaemonContext } from '../../../../src/daemons/daemon-context.ts';
-import { type DaemonOptions, daemonIssues } from '../../../../src/daemons/options.ts';
+import type { Federation } from '#daemons/cluster/federation.ts';
+import { createClusterFollowAdapter } from '#daemons/cluster/follow.ts';
+import { createClusterServiceAdapter } from '#daemons/cluster/service.ts';
+import { createDaemonContext } from '#daemons/daemon-context.ts';
+import { type DaemonOptions, daemonIssues } from '#daemons/options.ts';
 
 let root: string;
 let folder: string;

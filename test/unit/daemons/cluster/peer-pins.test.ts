@@ -1,7 +1,7 @@
 /** When the probes list all pins of a peer, and what they make of its answers. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type PeerPins, watchPeerPins } from '../../../../src/daemons/cluster/peer-pins.ts';
-import type { Ask, DaemonClient } from '../../../../src/daemons/daemon-client.ts';
+import { type PeerPins, watchPeerPins } from '#daemons/cluster/peer-pins.ts';
+import type { Ask, DaemonClient } from '#daemons/daemon-client.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -1,7 +1,7 @@
 /** Which lists of pins are waited for: one that goes on, however long it takes, and no silent one. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createPinProbe } from '../../../../src/daemons/cluster/pin-probe.ts';
-import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
+import { createPinProbe } from '#daemons/cluster/pin-probe.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());

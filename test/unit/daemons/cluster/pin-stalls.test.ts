@@ -1,6 +1,6 @@
 /** Which running pins count as stalled. */
 import { expect, test } from 'vitest';
-import { createStallWatch, type PinWork } from '../../../../src/daemons/cluster/pin-stalls.ts';
+import { createStallWatch, type PinWork } from '#daemons/cluster/pin-stalls.ts';
 
 /** The stalled pins after observations that are 5 s apart. */
 function stalledAfter(seconds: number, workAt: (second: number) => PinWork): string[] {

@@ -12,8 +12,8 @@ import {
   isFor,
   ownPins,
   pingingPeers,
-} from '../../../../src/daemons/cluster/rest.ts';
-import { createDaemonClient, type DaemonClient } from '../../../../src/daemons/daemon-client.ts';
+} from '#daemons/cluster/rest.ts';
+import { createDaemonClient, type DaemonClient } from '#daemons/daemon-client.ts';
 
 const own = '12D3KooWMnwN53gXU9pFn23hx4g6T35fsNKVzEU6t6Hrqzwj8eNG';
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';

@@ -6,10 +6,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { DaemonContext } from '../../../../src/daemons/api.ts';
-import type { Federation } from '../../../../src/daemons/cluster/federation.ts';
-import { createClusterServiceAdapter } from '../../../../src/daemons/cluster/service.ts';
-import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
+import type { DaemonContext } from '#daemons/api.ts';
+import type { Federation } from '#daemons/cluster/federation.ts';
+import { createClusterServiceAdapter } from '#daemons/cluster/service.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
 
 const own = '12D3KooWMnwN53gXU9pFn23hx4g6T35fsNKVzEU6t6Hrqzwj8eNG';
 const noKubo = 'could not get pinset from IPFS: connection refused';

@@ -1,6 +1,6 @@
 /** What followers start from. */
 import { expect, test } from 'vitest';
-import { federationTemplate, foreignTemplate } from '../../../../src/daemons/cluster/template.ts';
+import { federationTemplate, foreignTemplate } from '#daemons/cluster/template.ts';
 import { peerIdFor } from './peer-names.ts';
 
 const [service, f] = [peerIdFor('service'), peerIdFor('f')];

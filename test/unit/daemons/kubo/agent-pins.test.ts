@@ -2,7 +2,7 @@
 import { decode } from '@ipld/dag-cbor';
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { rootOfKuboPin, wrapperOf } from '../../../../src/daemons/kubo/agent-pins.ts';
+import { rootOfKuboPin, wrapperOf } from '#daemons/kubo/agent-pins.ts';
 
 test.each([
   'bafybeifvld4ww43intijyu52jc5hrcjrtgqtasmkfw5shliegtyn357cba',

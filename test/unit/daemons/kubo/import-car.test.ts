@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { hasBlock } from '../../../../src/daemons/kubo/import-car.ts';
+import { hasBlock } from '#daemons/kubo/import-car.ts';
 
 test.each([
   [200, true],

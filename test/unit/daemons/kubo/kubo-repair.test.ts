@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { mendConfig } from '../../../../src/daemons/kubo/kubo-repair.ts';
+import { mendConfig } from '#daemons/kubo/kubo-repair.ts';
 
 const copies = {
   'config.before-bellwether-1': 'oldest',

@@ -1,6 +1,6 @@
 /** When kubo's peers are pinged, and when they count as unheard. */
 import { expect, test } from 'vitest';
-import { createSilenceWatch } from '../../../../src/daemons/kubo/kubo-silence.ts';
+import { createSilenceWatch } from '#daemons/kubo/kubo-silence.ts';
 
 test.each([
   { afterMs: 3000, bytesIn: 1, silent: 'abc', pinged: '', hears: true },

@@ -9,16 +9,16 @@ import { type AddressInfo, BlockList } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { DaemonContext } from '../../../../src/daemons/api.ts';
-import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import { leftoverPaths } from '../../../../src/daemons/kubo/json-paths.ts';
-import { createKubo } from '../../../../src/daemons/kubo/kubo.ts';
-import { takeStock } from '../../../../src/daemons/kubo/kubo-rpc.ts';
-import { onCards } from '../../mesh/network.ts';
+import type { DaemonContext } from '#daemons/api.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
+import { leftoverPaths } from '#daemons/kubo/json-paths.ts';
+import { createKubo } from '#daemons/kubo/kubo.ts';
+import { takeStock } from '#daemons/kubo/kubo-rpc.ts';
+import { onCards } from '../../cluster/mesh/network.ts';
 
 const { steps } = vi.hoisted(() => ({ steps: [] as string[] }));
-vi.mock('../../../../src/system/durable-file.ts', async (original) => {
-  const real = await original<typeof import('../../../../src/system/durable-file.ts')>();
+vi.mock('#base/system/durable-file.ts', async (original) => {
+  const real = await original<typeof import('#base/system/durable-file.ts')>();
   return {
     ...real,
     copyDurably: async (from: string, to: string) => {

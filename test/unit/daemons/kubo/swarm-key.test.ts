@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { hasOldKey, setSwarmKey } from '../../../../src/daemons/kubo/kubo.ts';
+import { hasOldKey, setSwarmKey } from '#daemons/kubo/kubo.ts';
 
 const cluster = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;
 const other = `/key/swarm/psk/1.0.0/\n/base16/\n${'cd'.repeat(32)}\n`;

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { filText } from '../../../../src/daemons/lotus/lotus-probe.ts';
+import { filText } from '#daemons/lotus/lotus-probe.ts';
 
 test.each([
   ['0', '0 FIL'],

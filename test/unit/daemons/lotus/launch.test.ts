@@ -3,10 +3,10 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import { createDaemonContext } from '../../../../src/daemons/daemon-context.ts';
-import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
-import type { DaemonOptions } from '../../../../src/daemons/options.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
+import { createDaemonContext } from '#daemons/daemon-context.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
 import { forestMethods, lotusMethods, rpcToken, startRpcServer } from './rpc-server.ts';
 
 let folder: string;

@@ -4,12 +4,12 @@
  * what a real Forest answered offline.
  */
 import { afterEach, describe, expect, test } from 'vitest';
-import type { Finding } from '../../../../src/daemons/api.ts';
-import { createDaemonClient, type DaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
-import { offView } from '../../../../src/daemons/off-daemon.ts';
-import { createDaemonEvaluator } from '../../../../src/health/daemon-health.ts';
-import { daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
+import { createDaemonEvaluator } from '#cluster/health/daemon-health.ts';
+import { daemonComponent } from '#cluster/health/rules/daemon-score.ts';
+import type { Finding } from '#daemons/api.ts';
+import { createDaemonClient, type DaemonClient } from '#daemons/daemon-client.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { offView } from '#daemons/off-daemon.ts';
 import {
   type Answering,
   forestMethods,

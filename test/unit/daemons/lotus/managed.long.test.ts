@@ -3,17 +3,17 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import { supervisionPolicyOf } from '../../../../src/daemons/local-daemons.ts';
-import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
-import { createManagedDaemon, type ManagedDaemon } from '../../../../src/daemons/managed-daemon.ts';
-import type { DaemonOptions } from '../../../../src/daemons/options.ts';
-import { timeoutsOf } from '../../../../src/daemons/timeouts.ts';
-import { readStored } from '../../../../src/system/stored-file.ts';
-import { createSystemClock } from '../../../../src/system/system-clock.ts';
+import { createPrng } from '#base/prng.ts';
+import { readStored } from '#base/system/stored-file.ts';
+import { createSystemClock } from '#base/system/system-clock.ts';
+import { supervisionPolicyOf } from '#daemons/local-daemons.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { createManagedDaemon, type ManagedDaemon } from '#daemons/managed-daemon.ts';
+import type { DaemonOptions } from '#daemons/options.ts';
+import { timeoutsOf } from '#daemons/timeouts.ts';
 
 // As on macOS, which has no /proc.
-vi.mock(import('../../../../src/daemons/proc.ts'), async (original) => ({
+vi.mock(import('#daemons/proc.ts'), async (original) => ({
   ...(await original()),
   diskWork: () => null,
 }));

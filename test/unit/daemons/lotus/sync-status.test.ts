@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { syncViewOf } from '../../../../src/daemons/lotus/sync-status.ts';
+import { syncViewOf } from '#daemons/lotus/sync-status.ts';
 
 test.each([
   [30, 'synced'],

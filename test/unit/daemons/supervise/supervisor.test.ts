@@ -5,15 +5,15 @@
  */
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import type {
   Cause,
   SuperviseAction,
   SuperviseEvent,
   SupervisePolicy,
   SuperviseRecord,
-} from '../../../../src/daemons/supervise/api.ts';
-import { createSupervisor } from '../../../../src/daemons/supervise/supervisor.ts';
+} from '#daemons/supervise/api.ts';
+import { createSupervisor } from '#daemons/supervise/supervisor.ts';
 
 const policy: SupervisePolicy = {
   coolDownMs: 300_000,

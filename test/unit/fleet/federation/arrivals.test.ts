@@ -1,7 +1,7 @@
 /** When a new pin is held back from ipfs-cluster. The nodes a and b have peers. */
 import { expect, test } from 'vitest';
-import { createArrivals } from '../../../../src/fleet/federation/arrivals.ts';
-import type { PinReport } from '../../../../src/replication/pin-reports.ts';
+import { createArrivals } from '#fleet/federation/arrivals.ts';
+import type { PinReport } from '#replication/pin-reports.ts';
 
 const kind = 'ipfs_cluster_service' as const;
 const record = {

@@ -1,6 +1,6 @@
 /** The time limits of a catch-up, on a fake clock. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createCatchUps } from '../../../../src/fleet/federation/catch-ups.ts';
+import { createCatchUps } from '#fleet/federation/catch-ups.ts';
 
 beforeEach(() => {
   vi.useFakeTimers();

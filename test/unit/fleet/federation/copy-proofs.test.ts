@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { createCopyProofs } from '../../../../src/fleet/federation/copy-proofs.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { createCopyProofs } from '#fleet/federation/copy-proofs.ts';
 
 function setUp(peers: string[], work = async (): Promise<unknown> => null) {
   const pin = { cid: 'c', min: 2, version: 1, allocation: { peers, version: 1 } };

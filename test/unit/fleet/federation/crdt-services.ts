@@ -3,8 +3,8 @@
  * that its service has heard of. Services hear of each other's writes only when told to, and a
  * killed one forgets its latest.
  */
-import type { ClusterAllocation } from '../../../../src/daemons/cluster/rest.ts';
-import type { DaemonClient } from '../../../../src/daemons/daemon-client.ts';
+import type { ClusterAllocation } from '#daemons/cluster/rest.ts';
+import type { DaemonClient } from '#daemons/daemon-client.ts';
 
 interface Write {
   readonly cid: string;

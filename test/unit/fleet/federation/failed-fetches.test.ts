@@ -3,8 +3,8 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createOutputLog } from '../../../../src/daemons/output-log.ts';
-import { createFailedFetches } from '../../../../src/fleet/federation/failed-fetches.ts';
+import { createOutputLog } from '#daemons/output-log.ts';
+import { createFailedFetches } from '#fleet/federation/failed-fetches.ts';
 
 const failure =
   'ERROR\tcrdt\terror processing new head: error getting root delta priority: deadline exceeded';

@@ -3,12 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import {
-  createFederation,
-  type FederationDeps,
-} from '../../../../src/fleet/federation/federation.ts';
-import { encodeNodeMessage } from '../../../../src/wire/node-message.ts';
+import { encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createFederation, type FederationDeps } from '#fleet/federation/federation.ts';
 import { peerIdFor } from '../../daemons/cluster/peer-names.ts';
 import { createLeadingNode } from './leading-node.ts';
 

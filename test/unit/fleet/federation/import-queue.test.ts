@@ -1,9 +1,6 @@
 /** New pins on their way: nobody waits for long for one, and each has its turn. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import {
-  createImportQueue,
-  type ImportQueue,
-} from '../../../../src/fleet/federation/import-queue.ts';
+import { createImportQueue, type ImportQueue } from '#fleet/federation/import-queue.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());

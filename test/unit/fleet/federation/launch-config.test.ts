@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createLaunchNotes } from '../../../../src/fleet/federation/federation.ts';
+import { createLaunchNotes } from '#fleet/federation/federation.ts';
 
 const type = 'ipfs_cluster_service';
 const note = { trusted: 'a b', addresses: '/ip4/10.0.0.1/tcp/9096/p2p/a' };

@@ -1,9 +1,9 @@
 /** What a member that does not lead learns from the leader's mirror. */
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { createLeaderMirror } from '../../../../src/fleet/federation/leader-mirror.ts';
-import type { MirrorState } from '../../../../src/fleet/federation/mirror.ts';
-import type { Node } from '../../../../src/node/node.ts';
+import { AgentError } from '#base/error.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { createLeaderMirror } from '#fleet/federation/leader-mirror.ts';
+import type { MirrorState } from '#fleet/federation/mirror.ts';
 
 const idle = { code: null, detail: null, pins: 0, queued: 0 };
 const kind = 'ipfs_cluster_service' as const;

@@ -1,8 +1,8 @@
 /** What the federation and the mirror see of a node that leads alone, with a catalog of answers. */
 
-import type { FederationRecord } from '../../../../src/catalog/query-federation.ts';
-import type { Node } from '../../../../src/node/node.ts';
-import { paceOf } from '../../node/membership/proposal-limiter.ts';
+import type { FederationRecord } from '#cluster/catalog/fleet/query-federation.ts';
+import type { Node } from '#cluster/node/node.ts';
+import { paceOf } from '../../cluster/membership/proposal-limiter.ts';
 
 export interface LeadingNode {
   readonly node: Node;

@@ -1,7 +1,7 @@
 /** A member removes the placeholder of a move that is left in its own service. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createLeftPlaceholders } from '../../../../src/fleet/federation/left-placeholders.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createLeftPlaceholders } from '#fleet/federation/left-placeholders.ts';
 import { serve } from '../../../http-server.ts';
 import { createService } from './crdt-services.ts';
 import { cidOf } from './shared-fleet.ts';

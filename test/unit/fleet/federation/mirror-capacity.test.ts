@@ -1,7 +1,7 @@
 /** Which pins have room for their copies in kubo. */
 import { expect, test } from 'vitest';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createMirrorCapacity } from '../../../../src/fleet/federation/mirror-capacity.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createMirrorCapacity } from '#fleet/federation/mirror-capacity.ts';
 
 const gigabyte = 1e9;
 

@@ -1,6 +1,6 @@
 /** When the mirror lists and compares. */
 import { expect, test } from 'vitest';
-import { createMirrorPace } from '../../../../src/fleet/federation/mirror-pace.ts';
+import { createMirrorPace } from '#fleet/federation/mirror-pace.ts';
 
 const inputs = { source: 'term 1, process 1', peers: 'a b', appliedIndex: 7 };
 

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createMirror } from '../../../../src/fleet/federation/mirror.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createMirror } from '#fleet/federation/mirror.ts';
 import { createLeadingNode } from './leading-node.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';

@@ -1,11 +1,6 @@
 /** What the mirror asks of ipfs-cluster for a pin of the catalog. */
 import { expect, test } from 'vitest';
-import {
-  dropsPeer,
-  matches,
-  takersOf,
-  wantedOf,
-} from '../../../../src/fleet/federation/mirrored-pin.ts';
+import { dropsPeer, matches, takersOf, wantedOf } from '#fleet/federation/mirrored-pin.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
 const pinOn = (...peers: string[]) =>

@@ -1,9 +1,6 @@
 /** A member removes the entries of removed pins that only its own service has. */
 import { expect, onTestFinished, test } from 'vitest';
-import {
-  createOrphanedEntries,
-  isEnded,
-} from '../../../../src/fleet/federation/orphaned-entries.ts';
+import { createOrphanedEntries, isEnded } from '#fleet/federation/orphaned-entries.ts';
 import { serve } from '../../../http-server.ts';
 import { createService } from './crdt-services.ts';
 import { cidOf } from './shared-fleet.ts';

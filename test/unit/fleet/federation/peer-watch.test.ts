@@ -1,9 +1,9 @@
 /** Which side of a cut reports it, when a pinset is behind, and when that needs a restart. */
 import { expect, test } from 'vitest';
-import type { DaemonView } from '../../../../src/daemons/api.ts';
-import { offView } from '../../../../src/daemons/off-daemon.ts';
-import { createPeerWatch } from '../../../../src/fleet/federation/peer-watch.ts';
-import { healthGossipSchema } from '../../../../src/wire/health-record.ts';
+import { healthGossipSchema } from '#base/wire/cluster/health-record.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import { offView } from '#daemons/off-daemon.ts';
+import { createPeerWatch } from '#fleet/federation/peer-watch.ts';
 
 const kind = 'ipfs_cluster_service' as const;
 const peers = [...'abcd'].map((node) => ({

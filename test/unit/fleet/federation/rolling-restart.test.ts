@@ -1,7 +1,7 @@
 /** When a daemon that runs with what no longer holds is started again, and on how many machines. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createRollingRestart } from '../../../../src/fleet/federation/rolling-restart.ts';
-import { createTurnFleet } from '../turn-fleet.ts';
+import { createRollingRestart } from '#fleet/federation/rolling-restart.ts';
+import { createTurnFleet } from '../restarts/turn-fleet.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -2,34 +2,24 @@
 import { createHash } from 'node:crypto';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
-import { present } from '../../../../src/base/assert.ts';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
-import { type PinRequest, pinPut } from '../../../../src/catalog/pin-request.ts';
-import { queries } from '../../../../src/catalog/queries.ts';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import {
-  createMirrorChanges,
-  type MirrorTarget,
-} from '../../../../src/fleet/federation/mirror-changes.ts';
-import { peerAnswersOf } from '../../../../src/fleet/federation/peer-pinsets.ts';
-import { readServicePinset } from '../../../../src/fleet/federation/service-pinset.ts';
-import {
-  createSharedPinset,
-  type SharedPinsetDeps,
-} from '../../../../src/fleet/federation/shared-pinset.ts';
-import { createSightings } from '../../../../src/fleet/federation/sightings.ts';
-import {
-  createWitness,
-  type OwnService,
-  type WitnessDeps,
-} from '../../../../src/fleet/federation/witness.ts';
-import type { ListedMark } from '../../../../src/replication/adoption/removal-rules.ts';
-import { firstAllocation } from '../../../../src/replication/plan/first-allocation.ts';
-import { pagesAfter } from '../../../../src/system/pages.ts';
-import type { Command } from '../../../../src/wire/command.ts';
-import { createBench } from '../../catalog/log-writer.ts';
+import { present } from '#base/assert.ts';
+import { AgentError } from '#base/error.ts';
+import { pagesAfter } from '#base/system/pages.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import { type PinRequest, pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createMirrorChanges, type MirrorTarget } from '#fleet/federation/mirror-changes.ts';
+import { peerAnswersOf } from '#fleet/federation/peer-pinsets.ts';
+import { readServicePinset } from '#fleet/federation/service-pinset.ts';
+import { createSharedPinset, type SharedPinsetDeps } from '#fleet/federation/shared-pinset.ts';
+import { createSightings } from '#fleet/federation/sightings.ts';
+import { createWitness, type OwnService, type WitnessDeps } from '#fleet/federation/witness.ts';
+import type { ListedMark } from '#replication/adoption/removal-rules.ts';
+import { firstAllocation } from '#replication/plan/first-allocation.ts';
+import { createBench } from '../../cluster/catalog/log-writer.ts';
 import { createService, type Service } from './crdt-services.ts';
 
 const hashOf = (n: number) => create(0x12, createHash('sha256').update(`${n}`).digest());

@@ -1,9 +1,9 @@
 /** The whole mirror of a leader with the engine ipfs-cluster, on a model service behind HTTP. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createMirror } from '../../../../src/fleet/federation/mirror.ts';
-import type { MirrorNode } from '../../../../src/fleet/federation/mirror-changes.ts';
-import { windowPins } from '../../../../src/fleet/federation/mirror-scope.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createMirror } from '#fleet/federation/mirror.ts';
+import type { MirrorNode } from '#fleet/federation/mirror-changes.ts';
+import { windowPins } from '#fleet/federation/mirror-scope.ts';
 import { serve } from '../../../http-server.ts';
 import { open, setUp } from './open-fleet.ts';
 import { cidOf } from './shared-fleet.ts';

@@ -1,9 +1,9 @@
 /** Which of the pins that a service no longer lists are removed here. */
 import { expect, test } from 'vitest';
-import { queries } from '../../../../src/catalog/queries.ts';
-import { isOurs } from '../../../../src/daemons/cluster/rest.ts';
-import { metadataOf } from '../../../../src/replication/adoption/their-pins.ts';
-import { takeOver } from '../../../../src/wire/adoption-rows.ts';
+import { takeOver } from '#base/wire/replication/adoption-rows.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import { isOurs } from '#daemons/cluster/rest.ts';
+import { metadataOf } from '#replication/adoption/their-pins.ts';
 import { open, setUp } from './open-fleet.ts';
 import { cidOf, version0Of } from './shared-fleet.ts';
 

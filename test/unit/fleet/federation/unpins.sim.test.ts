@@ -4,9 +4,9 @@
  * A pin that a client makes in ipfs-cluster while the leader waits for the members is left as it is.
  */
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { SharedPin } from '../../../../src/catalog/cluster-pins.ts';
-import { type ClusterAllocation, unpin } from '../../../../src/daemons/cluster/rest.ts';
+import { createPrng } from '#base/prng.ts';
+import type { SharedPin } from '#cluster/catalog/fleet/cluster-pins.ts';
+import { type ClusterAllocation, unpin } from '#daemons/cluster/rest.ts';
 import { testSeed } from '../../../seed.ts';
 import { runsWholeTables } from '../../../tables.ts';
 import type { Service } from './crdt-services.ts';

@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { KuboChange } from '../../../../src/daemons/cluster/kubo-changes.ts';
-import type { KuboPin } from '../../../../src/daemons/kubo/kubo-pins.ts';
-import { openUserPinFile } from '../../../../src/daemons/kubo/user-pin-file.ts';
-import { createUserPins, type PinSources } from '../../../../src/fleet/federation/user-pins.ts';
+import type { KuboChange } from '#daemons/cluster/kubo-changes.ts';
+import type { KuboPin } from '#daemons/kubo/kubo-pins.ts';
+import { openUserPinFile } from '#daemons/kubo/user-pin-file.ts';
+import { createUserPins, type PinSources } from '#fleet/federation/user-pins.ts';
 
 let folder: string;
 beforeEach(() => {

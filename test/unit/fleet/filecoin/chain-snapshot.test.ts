@@ -6,11 +6,8 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { zstdCompressSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
-import { verifySnapshot } from '../../../../src/content/formats/chain-snapshot.ts';
-import {
-  createSnapshotDonor,
-  pullSnapshot,
-} from '../../../../src/content/transfer/snapshot-stream.ts';
+import { verifySnapshot } from '#content/ipld/chain-snapshot.ts';
+import { createSnapshotDonor, pullSnapshot } from '#content/transfer/snapshot-stream.ts';
 import { serve } from '../../../http-server.ts';
 import { blockOf, carOf, chainOf, serveExports } from './snapshots.ts';
 

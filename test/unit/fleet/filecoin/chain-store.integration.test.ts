@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
-import * as store from '../../../../src/daemons/lotus/chain-store.ts';
+import * as store from '#daemons/lotus/chain-store.ts';
 
 const disk = vi.hoisted(() => ({ changesLeft: Infinity }));
 vi.mock('node:fs/promises', async (original) => {

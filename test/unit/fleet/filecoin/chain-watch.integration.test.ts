@@ -1,14 +1,14 @@
 /** What an agent reports of a stand-in for Lotus, and when a balancer may use that node. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { DaemonView } from '../../../../src/daemons/api.ts';
-import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
-import { offView } from '../../../../src/daemons/off-daemon.ts';
-import { balancerReadinessOf } from '../../../../src/daemons/readiness.ts';
-import { createChainWatch } from '../../../../src/fleet/filecoin/chain-watch.ts';
-import { createRollCall } from '../../../../src/fleet/filecoin/roll-call.ts';
-import { chainIncidents } from '../../../../src/monitoring/rules/chain-incidents.ts';
-import { type ChainReport, chainReportSchema } from '../../../../src/wire/chain-report.ts';
+import { type ChainReport, chainReportSchema } from '#base/wire/fleet/chain-report.ts';
+import type { DaemonView } from '#daemons/api.ts';
+import { createDaemonClient } from '#daemons/daemon-client.ts';
+import { createLotus } from '#daemons/lotus/lotus.ts';
+import { offView } from '#daemons/off-daemon.ts';
+import { balancerReadinessOf } from '#daemons/readiness.ts';
+import { createChainWatch } from '#fleet/filecoin/chain-watch.ts';
+import { createRollCall } from '#fleet/filecoin/roll-call.ts';
+import { chainIncidents } from '#fleet/monitoring/rules/chain-incidents.ts';
 import {
   type Answering,
   followingMethods,

@@ -1,14 +1,14 @@
 /** The comparison of chains, and how its results become states, remedies and incidents. */
 import { expect, test } from 'vitest';
-import { createChainJudge, type Look } from '../../../../src/fleet/filecoin/rules/chain-judge.ts';
+import { createChainJudge, type Look } from '#fleet/filecoin/rules/chain-judge.ts';
 import {
   type Chain,
   compareChains,
   markHeights,
   mayVote,
-} from '../../../../src/fleet/filecoin/rules/comparison.ts';
-import { createLinkPlanner } from '../../../../src/fleet/filecoin/rules/links.ts';
-import { chainIncidents } from '../../../../src/monitoring/rules/chain-incidents.ts';
+} from '#fleet/filecoin/rules/comparison.ts';
+import { createLinkPlanner } from '#fleet/filecoin/rules/links.ts';
+import { chainIncidents } from '#fleet/monitoring/rules/chain-incidents.ts';
 
 /** A node whose blocks are its own from `forksAt` on, and weigh `power` times the usual. */
 function at(

@@ -3,7 +3,7 @@
  * letter for each byte, so the bytes of two snapshots in one file show.
  */
 import { ok } from 'node:assert';
-import type { BranchAnswers } from '../../../../src/fleet/filecoin/rules/branch.ts';
+import type { BranchAnswers } from '#fleet/filecoin/rules/branch.ts';
 import {
   type FetchAction,
   type FetchEvent,
@@ -12,9 +12,9 @@ import {
   resumeFetch,
   startFetch,
   stepFetch,
-} from '../../../../src/fleet/filecoin/rules/fetch-steps.ts';
-import type { RenewalPlan } from '../../../../src/fleet/filecoin/rules/renewal-plan.ts';
-import type { SnapshotCopy } from '../../../../src/fleet/filecoin/rules/snapshot-copy.ts';
+} from '#fleet/filecoin/rules/fetch-steps.ts';
+import type { RenewalPlan } from '#fleet/filecoin/rules/renewal-plan.ts';
+import type { SnapshotCopy } from '#fleet/filecoin/rules/snapshot-copy.ts';
 
 export const size = 100;
 export const origin = 'https://archive.example/latest';

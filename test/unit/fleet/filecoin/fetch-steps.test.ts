@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { offerOf } from '../../../../src/fleet/filecoin/rules/snapshot-copy.ts';
+import { offerOf } from '#fleet/filecoin/rules/snapshot-copy.ts';
 import { createWorld, planOf, size, whole } from './fetch-model.ts';
 
 type World = ReturnType<typeof createWorld>;

@@ -1,9 +1,9 @@
 /** Which source an order gets, who may export, and how long a snapshot stays. */
 import { expect, test } from 'vitest';
-import { chooseOrigin } from '../../../../src/fleet/filecoin/rules/renewal-plan.ts';
-import { exportObjection, judgeRoom } from '../../../../src/fleet/filecoin/rules/room.ts';
-import { isDispensable } from '../../../../src/fleet/filecoin/rules/snapshot-copy.ts';
-import { chainArchives } from '../../../../src/wire/chain-archives.ts';
+import { chainArchives } from '#base/wire/fleet/chain-archives.ts';
+import { chooseOrigin } from '#fleet/filecoin/rules/renewal-plan.ts';
+import { exportObjection, judgeRoom } from '#fleet/filecoin/rules/room.ts';
+import { isDispensable } from '#fleet/filecoin/rules/snapshot-copy.ts';
 
 const [mainnet = '', calibnet = ''] = chainArchives.map(({ genesis }) => genesis);
 const url = 'https://mirror.example/latest';

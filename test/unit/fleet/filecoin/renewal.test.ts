@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { createRenewals } from '../../../../src/fleet/filecoin/renewal.ts';
-import type { RenewalDeps } from '../../../../src/fleet/filecoin/renewal-job.ts';
-import type { RenewalOrder } from '../../../../src/wire/daemon-message.ts';
+import type { RenewalOrder } from '#base/wire/fleet/daemon-message.ts';
+import { createRenewals } from '#fleet/filecoin/renewal.ts';
+import type { RenewalDeps } from '#fleet/filecoin/renewal-job.ts';
 import { scratchHome } from '../../cli/command-line.ts';
 
 test.each([

@@ -7,7 +7,7 @@ import {
   type SwitchFacts,
   startSwitch,
   stepSwitch,
-} from '../../../../src/fleet/filecoin/rules/switch-steps.ts';
+} from '#fleet/filecoin/rules/switch-steps.ts';
 
 const snapshotHeight = 100;
 

@@ -6,14 +6,14 @@ import type { AddressInfo } from 'node:net';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { expect, onTestFinished, test } from 'vitest';
-import { queries } from '../../../../src/catalog/queries.ts';
-import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import type { Node } from '../../../../src/node/node.ts';
-import { createHandOver } from '../../../../src/replication/adoption/hand-over.ts';
-import { intakeOf } from '../../../../src/replication/adoption/intake.ts';
-import { adoptionProgress, adoptionState } from '../../../../src/wire/adoption-rows.ts';
-import type { Command } from '../../../../src/wire/command.ts';
-import { createBench } from '../../catalog/log-writer.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import { adoptionProgress, adoptionState } from '#base/wire/replication/adoption-rows.ts';
+import { queries } from '#cluster/catalog/queries.ts';
+import type { Node } from '#cluster/node/node.ts';
+import type { Daemons } from '#daemons/local-daemons.ts';
+import { createHandOver } from '#replication/adoption/hand-over.ts';
+import { intakeOf } from '#replication/adoption/intake.ts';
+import { createBench } from '../../cluster/catalog/log-writer.ts';
 
 const cidOf = (n: number): CID =>
   CID.createV0(create(0x12, createHash('sha256').update(`${n}`).digest()));

@@ -1,10 +1,10 @@
 /** The agent's driver carries out a machine's calls, and ends its open requests when it stops. */
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { startDriver } from '../../../../src/replication/drivers/driver.ts';
-import { createRounds } from '../../../../src/replication/machine/rounds.ts';
-import { createRuntime } from '../../../../src/replication/machine/runtime.ts';
-import { loopRecords } from '../../../../src/system/loop-registry.ts';
+import { AgentError } from '#base/error.ts';
+import { loopRecords } from '#base/system/loop-registry.ts';
+import { startDriver } from '#replication/drivers/driver.ts';
+import { createRounds } from '#replication/machine/rounds.ts';
+import { createRuntime } from '#replication/machine/runtime.ts';
 
 interface Doubling {
   double(value: number): number;

@@ -1,7 +1,7 @@
 /** The holder deletes a copy only for a committed reason. */
 import { describe, expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { AddEnd } from '../../../../src/replication/holder/api.ts';
+import { AgentError } from '#base/error.ts';
+import type { AddEnd } from '#replication/holder/api.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startHolder } from './test-holder.ts';
 

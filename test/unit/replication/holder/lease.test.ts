@@ -1,6 +1,6 @@
 /** The steps between the states of one lease, and those that its assertions forbid. */
 import { expect, test } from 'vitest';
-import { InvariantError } from '../../../../src/base/assert.ts';
+import { InvariantError } from '#base/assert.ts';
 import {
   adoptState,
   fenceBelow,
@@ -17,7 +17,7 @@ import {
   retain,
   storedTermsOf,
   touch,
-} from '../../../../src/replication/holder/lease.ts';
+} from '#replication/holder/lease.ts';
 
 type Step = (lease: Lease) => unknown;
 

@@ -1,8 +1,8 @@
 /** When a holder gives up the states of a name. It starts with the whole state `old`. */
 import { expect, test } from 'vitest';
-import type { LeasedName } from '../../../../src/catalog/query-edits.ts';
-import { type Observation, postponedOf } from '../../../../src/replication/holder/lease-rules.ts';
-import { leaseMs } from '../../../../src/replication/holder/leases.ts';
+import type { LeasedName } from '#cluster/catalog/names/query-edits.ts';
+import { type Observation, postponedOf } from '#replication/holder/lease-rules.ts';
+import { leaseMs } from '#replication/holder/leases.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startHolder } from './test-holder.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import { differenceOf, type KeyPage } from '../../../../src/replication/holder/list-difference.ts';
+import { createPrng } from '#base/prng.ts';
+import { differenceOf, type KeyPage } from '#replication/holder/list-difference.ts';
 
 const page = (keys: readonly string[], after: string | null, limit: number): KeyPage => {
   const rest = keys.filter((key) => after === null || key > after);

@@ -1,6 +1,6 @@
 /** The holder fetches what is allocated to it, lists its exceptions, and vouches for the rest. */
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
+import { AgentError } from '#base/error.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startHolder } from './test-holder.ts';
 

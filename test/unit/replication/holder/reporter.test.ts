@@ -1,6 +1,6 @@
 /** What a node reports to the leader, and when. */
 import { expect, test } from 'vitest';
-import { firstReportMs, reportLastsMs } from '../../../../src/replication/machine/report-timing.ts';
+import { firstReportMs, reportLastsMs } from '#replication/machine/report-timing.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startHolder } from './test-holder.ts';
 

@@ -1,9 +1,9 @@
 /** The scrub reads every copy once per period, a sample after damage, and all after more. */
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { suspectMs } from '../../../../src/replication/holder/scrub.ts';
-import { limits } from '../../../../src/replication/machine/limits.ts';
-import type { Unvouched } from '../../../../src/wire/node-message.ts';
+import { AgentError } from '#base/error.ts';
+import type { Unvouched } from '#base/wire/cluster/node-message.ts';
+import { suspectMs } from '#replication/holder/scrub.ts';
+import { limits } from '#replication/machine/limits.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { scrubPeriodMs, startHolder } from './test-holder.ts';

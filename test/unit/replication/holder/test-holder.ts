@@ -1,13 +1,13 @@
 /**
  * The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader.
  */
-import { AgentError } from '../../../../src/base/error.ts';
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type { HolderCalls, ScrubState } from '../../../../src/replication/holder/api.ts';
-import { createHolderMachine } from '../../../../src/replication/holder/holder.ts';
-import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
-import type { CopyStatus, Report } from '../../../../src/wire/node-message.ts';
+import { AgentError } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import type { CopyStatus, Report } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { HolderCalls, ScrubState } from '#replication/holder/api.ts';
+import { createHolderMachine } from '#replication/holder/holder.ts';
+import { type Limits, limits } from '#replication/machine/limits.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { createPinCatalog } from '../pin-catalog.ts';
 import { type Handlers, runMachine } from '../test-machine.ts';

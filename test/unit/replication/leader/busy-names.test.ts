@@ -1,7 +1,7 @@
 /** What the leader says about a name that is edited faster than its holders report. */
 import { describe, expect, test } from 'vitest';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { atRiskWithout } from '../../../../src/prediction/outcome.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { atRiskWithout } from '#cluster/prediction/outcome.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startLeader } from './test-leader.ts';

@@ -1,6 +1,6 @@
 /** The real leader over nodes that fetch at once, drop when released, and collect 30 s later. */
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type { Limits } from '../../../../src/replication/machine/limits.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { Limits } from '#replication/machine/limits.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { startLeader } from './test-leader.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { nodeViews } from '../../../../src/replication/leader/node-views.ts';
-import { createObserved } from '../../../../src/replication/leader/observed.ts';
+import { nodeViews } from '#replication/leader/node-views.ts';
+import { createObserved } from '#replication/leader/observed.ts';
 import { certificateOf } from '../../../scenario/cluster.ts';
 
 const hourMs = 3_600_000;

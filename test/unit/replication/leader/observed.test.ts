@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { PinStatus } from '../../../../src/content/api.ts';
-import { createObserved } from '../../../../src/replication/leader/observed.ts';
-import type { Report } from '../../../../src/wire/node-message.ts';
+import type { Report } from '#base/wire/cluster/node-message.ts';
+import type { PinStatus } from '#content/api.ts';
+import { createObserved } from '#replication/leader/observed.ts';
 import { pinStatus } from '../fake-engine.ts';
 
 function report(seq: number, pins: PinStatus[], change: Partial<Report> = {}): Report {

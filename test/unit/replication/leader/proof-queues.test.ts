@@ -1,11 +1,11 @@
 /** How re-hashes are queued, repeated and forgotten, with each order answered by hand. */
 import { describe, expect, test } from 'vitest';
-import { AgentError, type ErrorCode } from '../../../../src/base/error.ts';
-import type { LeaderContext } from '../../../../src/replication/leader/api.ts';
-import { createNameProofs } from '../../../../src/replication/leader/name-proofs.ts';
-import { createProofs, peersToProve } from '../../../../src/replication/leader/proofs.ts';
-import { attempt, type Procedure } from '../../../../src/replication/machine/runtime.ts';
-import type { PinCopies } from '../../../../src/replication/plan/pin-copies.ts';
+import { AgentError, type ErrorCode } from '#base/error.ts';
+import type { LeaderContext } from '#replication/leader/api.ts';
+import { createNameProofs } from '#replication/leader/name-proofs.ts';
+import { createProofs, peersToProve } from '#replication/leader/proofs.ts';
+import { attempt, type Procedure } from '#replication/machine/runtime.ts';
+import type { PinCopies } from '#replication/plan/pin-copies.ts';
 import { pinRecord } from '../pin-catalog.ts';
 
 const vouching = { type: 'vouching' };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
+import { createPrng } from '#base/prng.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startFleet } from './modelled-fleet.ts';
 import { cidAt } from './test-leader.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { adoptionProgress, adoptionState, takeOver } from '../../../../src/wire/adoption-rows.ts';
-import { monitoringRowOf } from '../../../../src/wire/monitoring-rows.ts';
+import { createPrng } from '#base/prng.ts';
+import { monitoringRowOf } from '#base/wire/fleet/monitoring-rows.ts';
+import { adoptionProgress, adoptionState, takeOver } from '#base/wire/replication/adoption-rows.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startFleet } from './modelled-fleet.ts';
 import { cidAt } from './test-leader.ts';

@@ -1,13 +1,13 @@
 /** How the leader reads the reports of each release, and how much of them it remembers. */
 import { expect, test } from 'vitest';
-import { claimOf } from '../../../../src/replication/leader/report-intake.ts';
-import type { Claim } from '../../../../src/replication/plan/observed.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
   type Report,
   reportSchema,
-} from '../../../../src/wire/node-message.ts';
+} from '#base/wire/cluster/node-message.ts';
+import { claimOf } from '#replication/leader/report-intake.ts';
+import type { Claim } from '#replication/plan/observed.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pairs, startLeader } from './test-leader.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { createShortfallEvents } from '../../../../src/replication/leader/round-events.ts';
-import type { Action, ExclusionCode } from '../../../../src/replication/plan/action.ts';
+import { createShortfallEvents } from '#replication/leader/round-events.ts';
+import type { Action, ExclusionCode } from '#replication/plan/action.ts';
 
 const nothing = { shortfalls: [], actions: [], deferred: [] };
 const all = { isAll: true, has: () => true };

@@ -1,7 +1,7 @@
 /** What would be missed if a node stopped: as many copies as the others can hold are enough. */
 import { expect, test } from 'vitest';
-import { atRiskWithout, pinsOf } from '../../../../src/prediction/outcome.ts';
-import type { Role } from '../../../../src/wire/member.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import { atRiskWithout, pinsOf } from '#cluster/prediction/outcome.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { cidAt, pairs, startLeader } from './test-leader.ts';

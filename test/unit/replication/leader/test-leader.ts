@@ -1,15 +1,15 @@
 /** The real leader with a real catalog, and scripted nodes that report every second. */
-import { present } from '../../../../src/base/assert.ts';
-import { AgentError, type ErrorCode } from '../../../../src/base/error.ts';
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { PinPut } from '../../../../src/catalog/pin-request.ts';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type { LeaderCalls } from '../../../../src/replication/leader/api.ts';
-import { createLeader } from '../../../../src/replication/leader/leader.ts';
-import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
-import type { Command } from '../../../../src/wire/command.ts';
-import type { Role } from '../../../../src/wire/member.ts';
-import type { CopySize, CopyStatus, LastState, Report } from '../../../../src/wire/node-message.ts';
+import { present } from '#base/assert.ts';
+import { AgentError, type ErrorCode } from '#base/error.ts';
+import { createPrng } from '#base/prng.ts';
+import type { Command } from '#base/wire/cluster/command.ts';
+import type { Role } from '#base/wire/cluster/member.ts';
+import type { CopySize, CopyStatus, LastState, Report } from '#base/wire/cluster/node-message.ts';
+import type { PinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { LeaderCalls } from '#replication/leader/api.ts';
+import { createLeader } from '#replication/leader/leader.ts';
+import { type Limits, limits } from '#replication/machine/limits.ts';
 import { certificateOf } from '../../../scenario/cluster.ts';
 import { createPinCatalog, pinRecord } from '../pin-catalog.ts';
 import { type Handlers, runMachine } from '../test-machine.ts';

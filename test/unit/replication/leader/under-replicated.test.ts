@@ -1,6 +1,6 @@
 /** Which short pins count as just added. */
 import { expect, test } from 'vitest';
-import { createDeviations } from '../../../../src/replication/leader/under-replicated.ts';
+import { createDeviations } from '#replication/leader/under-replicated.ts';
 
 const fresh = { expected: 'placed', found: 'short', isCounted: true, addedAtMs: 9000 } as const;
 

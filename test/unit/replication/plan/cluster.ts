@@ -1,14 +1,9 @@
 /** Builders for planner tests: nodes, pins and copies with plain defaults. */
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type {
-  Check,
-  Claim,
-  ListedCopy,
-  NodeView,
-} from '../../../../src/replication/plan/observed.ts';
-import { type PlanInput, planReplication } from '../../../../src/replication/plan/replication.ts';
-import type { CopyStatus } from '../../../../src/wire/node-message.ts';
+import { createPrng } from '#base/prng.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import type { Check, Claim, ListedCopy, NodeView } from '#replication/plan/observed.ts';
+import { type PlanInput, planReplication } from '#replication/plan/replication.ts';
 import { pinStatus } from '../fake-engine.ts';
 
 export const grace = 600_000;

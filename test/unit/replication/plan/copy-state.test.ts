@@ -1,8 +1,8 @@
 /** The state of one copy, for each kind of evidence. */
 import { expect, test } from 'vitest';
-import { copyStateOf } from '../../../../src/replication/plan/copy-state.ts';
-import type { Check, Claim, NodeCause } from '../../../../src/replication/plan/observed.ts';
-import type { CopyStatus } from '../../../../src/wire/node-message.ts';
+import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
+import { copyStateOf } from '#replication/plan/copy-state.ts';
+import type { Check, Claim, NodeCause } from '#replication/plan/observed.ts';
 import { pinStatus } from '../fake-engine.ts';
 
 const moment = { nowMs: 1000, graceMs: 500 };

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { encodeEnvelope } from '#base/wire/cluster/command.ts';
 import {
   type AddedContent,
   linksInText,
@@ -7,8 +8,7 @@ import {
   metadataCommand,
   metadataLinksMax,
   textOfHead,
-} from '../../../../src/replication/plan/metadata.ts';
-import { encodeEnvelope } from '../../../../src/wire/command.ts';
+} from '#replication/plan/metadata.ts';
 
 const added = (extra: Partial<AddedContent> = {}): AddedContent => ({
   cid: 'bafkreitest00000001',

@@ -1,10 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import {
-  type PeerDetails,
-  peerValue,
-  planPeerLists,
-} from '../../../../src/replication/plan/peer-lists.ts';
-import { healthGossipSchema } from '../../../../src/wire/health-record.ts';
+import { healthGossipSchema } from '#base/wire/cluster/health-record.ts';
+import { type PeerDetails, peerValue, planPeerLists } from '#replication/plan/peer-lists.ts';
 
 const facts = (extra: Partial<PeerDetails> = {}): PeerDetails => ({
   peer: 'p1',

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { NodeView } from '../../../../src/replication/plan/observed.ts';
-import { placeCopies, weightOf } from '../../../../src/replication/plan/placement.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { placeCopies, weightOf } from '#replication/plan/placement.ts';
 import { gigabyte, moment, node, nodes } from './cluster.ts';
 
 const place = (cid: string, among: ReturnType<typeof nodes>, count = 3) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createRepairBudget } from '../../../../src/replication/plan/repair-budget.ts';
+import { createRepairBudget } from '#replication/plan/repair-budget.ts';
 
 test('fills with time up to the burst, may be overdrawn once and then waits', () => {
   const budget = createRepairBudget({ bytesPerSecond: 100, burstSeconds: 10 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { commandOf } from '../../../../src/replication/plan/action.ts';
-import type { NodeView } from '../../../../src/replication/plan/observed.ts';
-import { createPlanRound } from '../../../../src/replication/plan/replication.ts';
+import { commandOf } from '#replication/plan/action.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { createPlanRound } from '#replication/plan/replication.ts';
 import {
   allVerified,
   type CopyView,

@@ -1,8 +1,8 @@
 /** A node that returns with copies that were replaced while it was away. */
 import { expect, test } from 'vitest';
-import { waitingPeersOf } from '../../../../src/replication/leader/surplus.ts';
-import type { NodeView } from '../../../../src/replication/plan/observed.ts';
-import { createPlanRound } from '../../../../src/replication/plan/replication.ts';
+import { waitingPeersOf } from '#replication/leader/surplus.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { createPlanRound } from '#replication/plan/replication.ts';
 import { copy, gigabyte, inputOf, node, pin } from './cluster.ts';
 
 function planWith(back: Partial<NodeView>, reason = 'above-max') {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { explainCopies } from '../../../../src/replication/plan/explain-copies.ts';
-import type { NodeView } from '../../../../src/replication/plan/observed.ts';
-import { clusterOf, pinCopiesOf } from '../../../../src/replication/plan/pin-copies.ts';
+import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
+import { explainCopies } from '#replication/plan/explain-copies.ts';
+import type { NodeView } from '#replication/plan/observed.ts';
+import { clusterOf, pinCopiesOf } from '#replication/plan/pin-copies.ts';
 import { type CopyView, copy, gone, inputOf, moment, node, pin, planOf } from './cluster.ts';
 
 const fleet = [

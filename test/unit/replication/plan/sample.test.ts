@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import { createSample } from '../../../../src/replication/plan/replication.ts';
+import { createPrng } from '#base/prng.ts';
+import { createSample } from '#replication/plan/replication.ts';
 
 test('keeps everything while it fits, then a fair share of all', () => {
   const hits = new Array<number>(20).fill(0);

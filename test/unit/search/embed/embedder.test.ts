@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import { indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createEmbedder } from '../../../../src/search/embed/embedder.ts';
-import { defaultModel, readModel } from '../../../../src/search/embed/model-files.ts';
-import type { RowReader } from '../../../../src/search/jobs/row-reader.ts';
-import { runVectorJob } from '../../../../src/search/jobs/vector-job.ts';
+import { indexSchema } from '#cluster/config/search-schema.ts';
+import { createEmbedder } from '#search/embed/embedder.ts';
+import { defaultModel, readModel } from '#search/embed/model-files.ts';
+import type { RowReader } from '#search/jobs/row-reader.ts';
+import { runVectorJob } from '#search/jobs/vector-job.ts';
 
 /** The status 0 stands for no answer. */
 async function serve(answer: (body: string, request: IncomingMessage) => [number, unknown]) {

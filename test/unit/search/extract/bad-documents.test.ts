@@ -1,6 +1,6 @@
 /** Documents that cannot be read, and files without text, through the real extraction process. */
 import { afterAll, expect, test } from 'vitest';
-import { createExtractor } from '../../../../src/search/extract/extractor.ts';
+import { createExtractor } from '#search/extract/extractor.ts';
 import { pdfOf } from '../pdf.ts';
 import { docx, relation, zipOf } from './zip.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { extract } from '../../../../src/search/extract/extract-text.ts';
-import { detectMediaType } from '../../../../src/search/extract/media-type.ts';
+import { extract } from '#search/extract/extract-text.ts';
+import { detectMediaType } from '#search/extract/media-type.ts';
 import { pdfOf } from '../pdf.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createDiskRoom } from '../../../../src/search/jobs/disk-room.ts';
+import { createDiskRoom } from '#search/jobs/disk-room.ts';
 
 const mebibyte = 1024 * 1024;
 

@@ -4,30 +4,26 @@ import { exporter } from 'ipfs-unixfs-exporter';
 import { importer } from 'ipfs-unixfs-importer';
 import type { CID } from 'multiformats/cid';
 import { expect, onTestFinished } from 'vitest';
-import { present } from '../../../../src/base/assert.ts';
-import { settingsDefault, writeName } from '../../../../src/catalog/names.ts';
-import { pinPut } from '../../../../src/catalog/pin-request.ts';
-import type { Listing } from '../../../../src/content/api.ts';
-import { parseCid } from '../../../../src/content/formats/cid-text.ts';
-import { sourceOf } from '../../../../src/content/formats/folder-entries.ts';
-import { fileListing, listFolder } from '../../../../src/content/formats/list-tree.ts';
-import { createReadMemory } from '../../../../src/content/formats/read-memory.ts';
-import { loadEntry, resolvePath } from '../../../../src/content/formats/resolve-path.ts';
-import type { SourceFile } from '../../../../src/search/extract/extractor.ts';
-import { createIndexer, type IndexerDeps } from '../../../../src/search/jobs/indexer.ts';
-import { createPackUpkeep, type KnownCopies } from '../../../../src/search/jobs/pack-upkeep.ts';
-import { createScheduler } from '../../../../src/search/jobs/scheduler.ts';
-import type { ContentSource } from '../../../../src/search/jobs/version-trees.ts';
-import {
-  allDerived,
-  createPackLoader,
-  createPackReader,
-} from '../../../../src/search/packs/pack-reader.ts';
-import type { PackStore } from '../../../../src/search/packs/pack-store.ts';
-import { packNameOf } from '../../../../src/search/plan/packs.ts';
-import { indexerVersion, requestIndexing } from '../../../../src/search/plan/rows.ts';
+import { present } from '#base/assert.ts';
+import { settingsDefault, writeName } from '#cluster/catalog/names/names.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import type { Listing } from '#content/api.ts';
+import { parseCid } from '#content/ipld/cid-text.ts';
+import { sourceOf } from '#content/ipld/folder-entries.ts';
+import { fileListing, listFolder } from '#content/ipld/list-tree.ts';
+import { createReadMemory } from '#content/ipld/read-memory.ts';
+import { loadEntry, resolvePath } from '#content/ipld/resolve-path.ts';
+import type { SourceFile } from '#search/extract/extractor.ts';
+import { createIndexer, type IndexerDeps } from '#search/jobs/indexer.ts';
+import { createPackUpkeep, type KnownCopies } from '#search/jobs/pack-upkeep.ts';
+import { createScheduler } from '#search/jobs/scheduler.ts';
+import type { ContentSource } from '#search/jobs/version-trees.ts';
+import { allDerived, createPackLoader, createPackReader } from '#search/packs/pack-reader.ts';
+import type { PackStore } from '#search/packs/pack-store.ts';
+import { packNameOf } from '#search/plan/packs.ts';
+import { indexerVersion, requestIndexing } from '#search/plan/rows.ts';
 import { named } from '../../../search-conformance/fixture.ts';
-import { allocate } from '../../catalog/log-writer.ts';
+import { allocate } from '../../cluster/catalog/log-writer.ts';
 import { setUp } from '../local/index-fixture.ts';
 
 /** The text of each path. A word `>PATH` is a link, and `!` makes the file partly read. */

@@ -1,8 +1,8 @@
 /** The indexer with one assigned job, on a catalog that only records what is proposed. */
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import type { Listing } from '../../../../src/content/api.ts';
-import { createIndexer, type IndexerDeps } from '../../../../src/search/jobs/indexer.ts';
+import { AgentError } from '#base/error.ts';
+import type { Listing } from '#content/api.ts';
+import { createIndexer, type IndexerDeps } from '#search/jobs/indexer.ts';
 
 interface Written {
   readonly type: string;

@@ -1,11 +1,11 @@
 /** A new version of a name is indexed by its difference, and answers like one indexed whole. */
 
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
-import { createFileCount } from '../../../../src/search/file-count.ts';
-import { planLayer } from '../../../../src/search/plan/layers.ts';
-import { requestIndexing } from '../../../../src/search/plan/rows.ts';
-import { readProblems } from '../../../../src/search/problems.ts';
+import { createPrng } from '#base/prng.ts';
+import { createFileCount } from '#search/file-count.ts';
+import { planLayer } from '#search/plan/layers.ts';
+import { requestIndexing } from '#search/plan/rows.ts';
+import { readProblems } from '#search/problems.ts';
 import { sampleOf } from '../../../tables.ts';
 import { type Files, openName } from './indexed-name.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { createOutdatedPins } from '../../../../src/search/jobs/outdated-pins.ts';
-import type { RowReader } from '../../../../src/search/jobs/row-reader.ts';
-import { indexerVersion } from '../../../../src/search/plan/rows.ts';
+import { createOutdatedPins } from '#search/jobs/outdated-pins.ts';
+import type { RowReader } from '#search/jobs/row-reader.ts';
+import { indexerVersion } from '#search/plan/rows.ts';
 
 test('pins of an earlier release are queued, and the rows that it left behind are removed', async () => {
   const rows = Object.entries({

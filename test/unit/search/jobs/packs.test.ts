@@ -1,27 +1,18 @@
 /** The scheduler, an indexer and the upkeep of packs on a real catalog. */
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { createCounters } from '../../../../src/catalog/counters.ts';
-import { pinPut } from '../../../../src/catalog/pin-request.ts';
-import { createIndexer, type IndexerDeps } from '../../../../src/search/jobs/indexer.ts';
-import { createPackUpkeep, type KnownCopies } from '../../../../src/search/jobs/pack-upkeep.ts';
-import { createScheduler } from '../../../../src/search/jobs/scheduler.ts';
-import {
-  createPackLoader,
-  createPackReader,
-  listDerived,
-} from '../../../../src/search/packs/pack-reader.ts';
-import type { PackStore } from '../../../../src/search/packs/pack-store.ts';
-import { packNameOf } from '../../../../src/search/plan/packs.ts';
-import {
-  begunMarker,
-  indexerVersion,
-  putRow,
-  requestIndexing,
-} from '../../../../src/search/plan/rows.ts';
-import { type PackedKind, packedKinds } from '../../../../src/wire/reserved-keys.ts';
+import { AgentError } from '#base/error.ts';
+import { type PackedKind, packedKinds } from '#base/wire/reserved-keys.ts';
+import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
+import { createCounters } from '#cluster/catalog/storage/counters.ts';
+import { createIndexer, type IndexerDeps } from '#search/jobs/indexer.ts';
+import { createPackUpkeep, type KnownCopies } from '#search/jobs/pack-upkeep.ts';
+import { createScheduler } from '#search/jobs/scheduler.ts';
+import { createPackLoader, createPackReader, listDerived } from '#search/packs/pack-reader.ts';
+import type { PackStore } from '#search/packs/pack-store.ts';
+import { packNameOf } from '#search/plan/packs.ts';
+import { begunMarker, indexerVersion, putRow, requestIndexing } from '#search/plan/rows.ts';
 import { createCatalogFile, named } from '../../../search-conformance/fixture.ts';
-import { allocate, cidOf, pin } from '../../catalog/log-writer.ts';
+import { allocate, cidOf, pin } from '../../cluster/catalog/log-writer.ts';
 
 const cid = cidOf(1);
 const self = '12D3KooWSelf';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createStallWatch, stallMs } from '../../../../src/search/jobs/stall-watch.ts';
+import { createStallWatch, stallMs } from '#search/jobs/stall-watch.ts';
 
 test('only a wait without a break is a stall, which names its latest cause', async () => {
   const world: { nowMs: number; cause: string | null } = { nowMs: 0, cause: null };

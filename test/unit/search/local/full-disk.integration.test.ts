@@ -3,11 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createLocalIndex } from '../../../../src/search/local/local-index.ts';
-import { idOf, putRow } from '../../../../src/search/plan/rows.ts';
+import { createLocalIndex } from '#search/local/local-index.ts';
+import { idOf, putRow } from '#search/plan/rows.ts';
 import { needs } from '../../../machine.ts';
 import { createCatalogFile } from '../../../search-conformance/fixture.ts';
-import { cidOf, pin } from '../../catalog/log-writer.ts';
+import { cidOf, pin } from '../../cluster/catalog/log-writer.ts';
 
 function limitFilesOfIndexProcess(bytes: number | 'unlimited'): void {
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').trim();

@@ -1,21 +1,21 @@
 /** The search index over a real catalog file, in this process. */
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
+import type { SimpleCommand } from '#base/wire/cluster/command.ts';
 import * as usearch from '#native/usearch';
-import type { VectorQuery } from '../../../../src/search/api.ts';
-import { findFiles } from '../../../../src/search/find-files.ts';
-import { catchUp, readPack, unreadPacks } from '../../../../src/search/local/catch-up.ts';
-import { openIndexDatabase } from '../../../../src/search/local/database.ts';
-import { createDerive } from '../../../../src/search/local/derive.ts';
-import { createFileLists } from '../../../../src/search/local/file-lists.ts';
-import { findNeighbors, findPath } from '../../../../src/search/local/graph-query.ts';
-import { createPackFeed } from '../../../../src/search/local/pack-feed.ts';
-import { readText } from '../../../../src/search/local/text-query.ts';
-import { createTotals } from '../../../../src/search/local/totals.ts';
-import { findVectors } from '../../../../src/search/local/vector-query.ts';
-import { createVectorSpaces } from '../../../../src/search/local/vector-spaces.ts';
-import { decodePack } from '../../../../src/search/packs/format.ts';
-import type { SimpleCommand } from '../../../../src/wire/command.ts';
+import type { VectorQuery } from '#search/api.ts';
+import { findFiles } from '#search/find-files.ts';
+import { catchUp, readPack, unreadPacks } from '#search/local/catch-up.ts';
+import { openIndexDatabase } from '#search/local/database.ts';
+import { createDerive } from '#search/local/derive.ts';
+import { createFileLists } from '#search/local/file-lists.ts';
+import { findNeighbors, findPath } from '#search/local/graph-query.ts';
+import { createPackFeed } from '#search/local/pack-feed.ts';
+import { readText } from '#search/local/text-query.ts';
+import { createTotals } from '#search/local/totals.ts';
+import { findVectors } from '#search/local/vector-query.ts';
+import { createVectorSpaces } from '#search/local/vector-spaces.ts';
+import { decodePack } from '#search/packs/format.ts';
 import { createCatalogFile, withDefaults } from '../../../search-conformance/fixture.ts';
 
 export function setUp(native: typeof usearch | null = usearch, hasFiles = true) {

@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createEmbedder } from '../../../../src/search/embed/embedder.ts';
-import { collectionOf, idOf, putRow } from '../../../../src/search/plan/rows.ts';
-import { bytesOfVector } from '../../../../src/search/plan/vectors.ts';
-import { cidOf, pin } from '../../catalog/log-writer.ts';
+import { indexSchema } from '#cluster/config/search-schema.ts';
+import { createEmbedder } from '#search/embed/embedder.ts';
+import { collectionOf, idOf, putRow } from '#search/plan/rows.ts';
+import { bytesOfVector } from '#search/plan/vectors.ts';
+import { cidOf, pin } from '../../cluster/catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
 
 const rows = readFileSync(

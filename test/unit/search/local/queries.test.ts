@@ -2,12 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { createPrng } from '#base/prng.ts';
 import * as usearch from '#native/usearch';
-import { createPrng } from '../../../../src/base/prng.ts';
-import type { VectorQuery } from '../../../../src/search/api.ts';
-import { bytesOfVector } from '../../../../src/search/plan/vectors.ts';
+import type { VectorQuery } from '#search/api.ts';
+import { bytesOfVector } from '#search/plan/vectors.ts';
 import { chunk, file, named } from '../../../search-conformance/fixture.ts';
-import { cidOf, put } from '../../catalog/log-writer.ts';
+import { cidOf, put } from '../../cluster/catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
 
 const cid = cidOf(1);

@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { complete, defectsIn, type Sources } from '../../../../src/search/native/binaries.ts';
-import { findRegistry } from '../../../../src/search/native/npm-settings.ts';
-import type { NativePart } from '../../../../src/search/native/pins.ts';
+import { complete, defectsIn, type Sources } from '#search/native/binaries.ts';
+import { findRegistry } from '#search/native/npm-settings.ts';
+import type { NativePart } from '#search/native/pins.ts';
 import { serve } from '../../../http-server.ts';
 import { serveRegistry, tarballOf } from '../../../npm-registry.ts';
 

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { defectsIn } from '../../../../src/search/native/binaries.ts';
-import { allParts } from '../../../../src/search/native/pins.ts';
+import { defectsIn } from '#search/native/binaries.ts';
+import { allParts } from '#search/native/pins.ts';
 
 const modules = join(import.meta.dirname, '../../../../native/node_modules');
 

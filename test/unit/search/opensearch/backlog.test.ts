@@ -1,6 +1,6 @@
 /** Which pins OpenSearch may lack. */
 import { expect, test } from 'vitest';
-import { createBacklog } from '../../../../src/search/opensearch/remote-index.ts';
+import { createBacklog } from '#search/opensearch/remote-index.ts';
 
 const text = (cid: string): string => `content_metadata $bw/text/${cid}/000000/000000`;
 

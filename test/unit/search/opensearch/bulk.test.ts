@@ -1,10 +1,10 @@
 /** Bulk requests to a server that takes only some. */
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import { indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createOpenSearchClient } from '../../../../src/search/opensearch/client.ts';
-import type { Document } from '../../../../src/search/opensearch/documents.ts';
-import { createIndexApi, type Write } from '../../../../src/search/opensearch/index-api.ts';
+import { indexSchema } from '#cluster/config/search-schema.ts';
+import { createOpenSearchClient } from '#search/opensearch/client.ts';
+import type { Document } from '#search/opensearch/documents.ts';
+import { createIndexApi, type Write } from '#search/opensearch/index-api.ts';
 import { serve } from '../../../http-server.ts';
 
 const writeOf = (path: string, bytes = 1000): Write => [

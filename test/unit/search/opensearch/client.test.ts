@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { indexIssues, indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createOpenSearchClient } from '../../../../src/search/opensearch/client.ts';
-import { createIndexApi } from '../../../../src/search/opensearch/index-api.ts';
+import { indexIssues, indexSchema } from '#cluster/config/search-schema.ts';
+import { createOpenSearchClient } from '#search/opensearch/client.ts';
+import { createIndexApi } from '#search/opensearch/index-api.ts';
 
 async function indexAt(listener: RequestListener, more = {}) {
   const server = createServer(listener).listen(0, '127.0.0.1');

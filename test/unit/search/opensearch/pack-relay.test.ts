@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import type { CallOptions, Calls } from '#base/system/caller.ts';
 import {
   createPackRelay,
   type RelayFunctions,
   supplyingPacks,
-} from '../../../../src/search/opensearch/pack-relay.ts';
-import type { CallOptions, Calls } from '../../../../src/system/caller.ts';
+} from '#search/opensearch/pack-relay.ts';
 
 test('the agent supplies packs or the cause of a failure, for one call after another', async () => {
   const relay = createPackRelay();

@@ -1,9 +1,9 @@
 /** Listings are the same wherever the rows are stored. */
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { createPackLoader, createPackReader } from '../../../../src/search/packs/pack-reader.ts';
+import { createPackLoader, createPackReader } from '#search/packs/pack-reader.ts';
 import { createCatalogFile, file } from '../../../search-conformance/fixture.ts';
-import { cidOf, put } from '../../catalog/log-writer.ts';
+import { cidOf, put } from '../../cluster/catalog/log-writer.ts';
 
 const index = 'content_metadata';
 

@@ -1,11 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  jobsMax,
-  type PinState,
-  type PlanInput,
-  planJobs,
-} from '../../../../src/search/plan/assign.ts';
-import { indexerVersion } from '../../../../src/search/plan/rows.ts';
+import { jobsMax, type PinState, type PlanInput, planJobs } from '#search/plan/assign.ts';
+import { indexerVersion } from '#search/plan/rows.ts';
 
 const row = <T>(kind: string, cid: string, value: T) => ({
   key: `$bw/${kind}/${cid}`,

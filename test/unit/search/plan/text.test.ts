@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { chunksOf, cut, estimateTokens } from '../../../../src/search/plan/chunks.ts';
-import { linkTarget } from '../../../../src/search/plan/links.ts';
-import { indexedTermsOf, searchable, wordsOf } from '../../../../src/search/plan/words.ts';
+import { chunksOf, cut, estimateTokens } from '#search/plan/chunks.ts';
+import { linkTarget } from '#search/plan/links.ts';
+import { indexedTermsOf, searchable, wordsOf } from '#search/plan/words.ts';
 
 test('pieces keep every word, fit the limit and never split a character', async () => {
   await fc.assert(

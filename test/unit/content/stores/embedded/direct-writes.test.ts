@@ -4,11 +4,8 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import {
-  blockFileOf,
-  createBlockFiles,
-} from '../../../../../src/content/stores/embedded/block-files.ts';
-import { createSemaphore } from '../../../../../src/system/semaphore.ts';
+import { createSemaphore } from '#base/system/semaphore.ts';
+import { blockFileOf, createBlockFiles } from '#content/stores/embedded/block-files.ts';
 
 const disk = vi.hoisted(() => ({ fails: null as string | null, directOpens: 0 }));
 

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
+import { openStorage } from '#content/copies/content-storage.ts';
 
 test('blocks are written, and free space is measured, on the disk of the blocks', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-store-'));

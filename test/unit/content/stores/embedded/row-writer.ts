@@ -7,11 +7,11 @@
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { present } from '../../../../../src/base/assert.ts';
-import { asAgentError } from '../../../../../src/base/error.ts';
-import { blockKey } from '../../../../../src/content/formats/cid-text.ts';
-import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
-import { createVerifiedBlocks } from '../../../../../src/content/pins/verified-blocks.ts';
+import { present } from '#base/assert.ts';
+import { asAgentError } from '#base/error.ts';
+import { openStorage } from '#content/copies/content-storage.ts';
+import { createVerifiedBlocks } from '#content/copies/verified-blocks.ts';
+import { blockKey } from '#content/ipld/cid-text.ts';
 import { rawBlock } from '../../dag-blocks.ts';
 import { completeBlock } from '../../stored-pins.ts';
 

@@ -3,8 +3,8 @@ import { globSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
-import { watchStore } from '../../../../../src/content/stores/embedded/store-watch.ts';
+import { openStorage } from '#content/copies/content-storage.ts';
+import { watchStore } from '#content/stores/embedded/store-watch.ts';
 import { entriesOf, pinHere } from '../../../../conformance/content.ts';
 import { rowFileIn } from '../../../../e2e/stored-blocks.ts';
 import { carBytes, fileBlock, isStored, rawBlock } from '../../dag-blocks.ts';

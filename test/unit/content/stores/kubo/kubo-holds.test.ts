@@ -3,10 +3,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { blockKey, rawCode } from '../../../../../src/content/formats/cid-text.ts';
-import type { Block, KuboApi } from '../../../../../src/content/stores/kubo/kubo-api.ts';
-import { createKuboHolds } from '../../../../../src/content/stores/kubo/kubo-holds.ts';
-import { isHold } from '../../../../../src/daemons/kubo/agent-pins.ts';
+import { blockKey, rawCode } from '#content/ipld/cid-text.ts';
+import type { Block, KuboApi } from '#content/stores/kubo/kubo-api.ts';
+import { createKuboHolds } from '#content/stores/kubo/kubo-holds.ts';
+import { isHold } from '#daemons/kubo/agent-pins.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
 

@@ -1,10 +1,7 @@
 /** kubo collects only while every needed block is held, and no write is under way. */
 import { beforeEach, expect, test, vi } from 'vitest';
-import {
-  createKuboSweeper,
-  type SweeperDeps,
-} from '../../../../../src/content/stores/kubo/kubo-sweeper.ts';
-import { pause } from '../../../../../src/system/deadline.ts';
+import { pause } from '#base/system/deadline.ts';
+import { createKuboSweeper, type SweeperDeps } from '#content/stores/kubo/kubo-sweeper.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);

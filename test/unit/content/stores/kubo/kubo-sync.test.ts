@@ -1,9 +1,9 @@
 /** Which kubos the agent syncs itself, and which it refuses new copies. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createKuboSync } from '../../../../../src/content/stores/kubo/kubo-sync.ts';
-import type { RepoFiles } from '../../../../../src/content/stores/kubo/repo-files.ts';
-import type { Json } from '../../../../../src/daemons/kubo/json-paths.ts';
+import { createKuboSync } from '#content/stores/kubo/kubo-sync.ts';
+import type { RepoFiles } from '#content/stores/kubo/repo-files.ts';
+import type { Json } from '#daemons/kubo/json-paths.ts';
 
 const here = 'http://127.0.0.1:5001';
 const elsewhere = 'http://kubo.example:5001';

@@ -3,12 +3,9 @@ import { encode, prepare } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
-import type { KuboApi } from '../../../../../src/content/stores/kubo/kubo-api.ts';
-import {
-  createClusterKeeper,
-  createPinKeeper,
-} from '../../../../../src/content/stores/kubo/pin-keeper.ts';
-import { wrapperOf } from '../../../../../src/daemons/kubo/agent-pins.ts';
+import type { KuboApi } from '#content/stores/kubo/kubo-api.ts';
+import { createClusterKeeper, createPinKeeper } from '#content/stores/kubo/pin-keeper.ts';
+import { wrapperOf } from '#daemons/kubo/agent-pins.ts';
 
 const ours = 'bellwether:ours';
 const leaf = CID.createV1(0x55, await sha256.digest(Uint8Array.of(1)));

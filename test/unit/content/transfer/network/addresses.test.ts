@@ -1,9 +1,6 @@
 /** Which addresses of strangers may be dialled. No connection is made. */
 import { expect, test } from 'vitest';
-import {
-  createAddressPolicy,
-  undialableReasonOf,
-} from '../../../../../src/content/transfer/network/addresses.ts';
+import { createAddressPolicy, undialableReasonOf } from '#content/transfer/network/addresses.ts';
 
 const policy = createAddressPolicy(false);
 

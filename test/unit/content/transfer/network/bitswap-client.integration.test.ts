@@ -4,10 +4,10 @@ import { AbstractStream } from '@libp2p/utils';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
-import { createAddressPolicy } from '../../../../../src/content/transfer/network/addresses.ts';
-import { startBitswapClient } from '../../../../../src/content/transfer/network/bitswap-client.ts';
-import { createProviders } from '../../../../../src/content/transfer/network/providers.ts';
-import { silentLogger } from '../../../../../src/mesh/pnet/silent-logger.ts';
+import { silentLogger } from '#cluster/mesh/pnet/silent-logger.ts';
+import { createAddressPolicy } from '#content/transfer/network/addresses.ts';
+import { startBitswapClient } from '#content/transfer/network/bitswap-client.ts';
+import { createProviders } from '#content/transfer/network/providers.ts';
 import { blockMessage } from './block-message.ts';
 
 const block = Buffer.from('the block');

@@ -1,6 +1,6 @@
 /** The part of a Bitswap server that the tests of the client need. */
-import { Message } from '../../../../../src/content/transfer/network/generated/bitswap.js';
-import { lengthPrefixed } from '../../../../../src/content/transfer/network/protobuf.ts';
+import { Message } from '#content/transfer/network/generated/bitswap.js';
+import { lengthPrefixed } from '#content/transfer/network/protobuf.ts';
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0';
 

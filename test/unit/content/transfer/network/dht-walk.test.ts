@@ -1,16 +1,13 @@
 /** Walks in a model DHT, whose peers know 20 others for each length of a common prefix. */
 import { expect, test } from 'vitest';
-import type { ListedPeer } from '../../../../../src/content/transfer/network/dht-messages.ts';
-import {
-  distanceOf,
-  positionOf,
-} from '../../../../../src/content/transfer/network/dht-position.ts';
+import type { ListedPeer } from '#content/transfer/network/dht-messages.ts';
+import { distanceOf, positionOf } from '#content/transfer/network/dht-position.ts';
 import {
   type Ask,
   confirmationsNeeded,
   createDhtWalk,
   type DhtPeer,
-} from '../../../../../src/content/transfer/network/dht-walk.ts';
+} from '#content/transfer/network/dht-walk.ts';
 
 const { signal } = new AbortController();
 const peerAt = (position: number): DhtPeer => ({ id: `${position}`, position, addresses: [] });

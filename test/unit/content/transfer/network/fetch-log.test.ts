@@ -1,8 +1,8 @@
 import pino from 'pino';
 import { expect, test } from 'vitest';
-import type { PinStatus } from '../../../../../src/content/api.ts';
-import { createFetchLog } from '../../../../../src/content/transfer/network/fetch-log.ts';
-import { networkSources } from '../../../../../src/wire/network-status.ts';
+import { networkSources } from '#base/wire/replication/network-status.ts';
+import type { PinStatus } from '#content/api.ts';
+import { createFetchLog } from '#content/transfer/network/fetch-log.ts';
 import { pinStatus } from '../../../replication/fake-engine.ts';
 
 function linesAfter(...changes: Partial<PinStatus>[]): object[] {

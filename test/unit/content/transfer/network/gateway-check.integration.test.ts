@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { checkGateway } from '../../../../../src/content/transfer/network/gateway-check.ts';
+import { checkGateway } from '#content/transfer/network/gateway-check.ts';
 import { createCa } from '../../../../certificates.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'bellwether-gateway-check-'));

@@ -1,15 +1,9 @@
 /** The bytes of Bitswap's and the DHT's messages, and the limits on what a peer may send. */
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { encodeVarint } from '../../../../../src/content/formats/car-file.ts';
-import {
-  decodeAnswers,
-  encodeWants,
-} from '../../../../../src/content/transfer/network/bitswap-messages.ts';
-import {
-  decodeDhtAnswer,
-  encodeRequest,
-} from '../../../../../src/content/transfer/network/dht-messages.ts';
+import { encodeVarint } from '#content/ipld/car-file.ts';
+import { decodeAnswers, encodeWants } from '#content/transfer/network/bitswap-messages.ts';
+import { decodeDhtAnswer, encodeRequest } from '#content/transfer/network/dht-messages.ts';
 
 const bytes = (text: string) => Buffer.from(text, 'hex');
 const hex = (data: Uint8Array) => Buffer.from(data).toString('hex');

@@ -3,12 +3,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../../src/base/error.ts';
-import type { FetchPermit } from '../../../../../src/content/api.ts';
-import type { BlockExchange } from '../../../../../src/content/transfer/block-exchange.ts';
-import { withNetwork } from '../../../../../src/content/transfer/network/network-exchange.ts';
-import type { NetworkService } from '../../../../../src/content/transfer/network/network-service.ts';
-import { searchDeferredText } from '../../../../../src/wire/network-status.ts';
+import { AgentError } from '#base/error.ts';
+import { searchDeferredText } from '#base/wire/replication/network-status.ts';
+import type { FetchPermit } from '#content/api.ts';
+import type { BlockExchange } from '#content/transfer/block-exchange.ts';
+import { withNetwork } from '#content/transfer/network/network-exchange.ts';
+import type { NetworkService } from '#content/transfer/network/network-service.ts';
 
 const block = Buffer.from('block');
 const cid = CID.createV1(0x55, await sha256.digest(block));

@@ -15,7 +15,7 @@ import { createLibp2p } from 'libp2p';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { createNetworkService } from '../../../../../src/content/transfer/network/network-service.ts';
+import { createNetworkService } from '#content/transfer/network/network-service.ts';
 import { bitswapProtocol, blockMessage } from './block-message.ts';
 
 const block = Buffer.from('the block');

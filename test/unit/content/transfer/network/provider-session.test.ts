@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   createProviderSession,
   type ProviderSource,
-} from '../../../../../src/content/transfer/network/provider-session.ts';
+} from '#content/transfer/network/provider-session.ts';
 
 const cidOf = (word: string): CID => CID.createV1(0x55, identity.digest(Buffer.from(word)));
 const wordOf = (cid: CID): string => Buffer.from(cid.multihash.digest).toString();

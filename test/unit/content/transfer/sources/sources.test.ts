@@ -2,13 +2,13 @@
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test } from 'vitest';
-import { AgentError } from '../../../../../src/base/error.ts';
-import type { BlockExchange } from '../../../../../src/content/transfer/block-exchange.ts';
-import { hopTo } from '../../../../../src/content/transfer/sources/gateway-request.ts';
-import { createGatewaySource } from '../../../../../src/content/transfer/sources/gateway-source.ts';
-import { createQuickLimit } from '../../../../../src/content/transfer/sources/search-limits.ts';
-import { createSources } from '../../../../../src/content/transfer/sources/sources.ts';
-import type { BlockRequests } from '../../../../../src/content/transfer/transport.ts';
+import { AgentError } from '#base/error.ts';
+import type { BlockExchange } from '#content/transfer/block-exchange.ts';
+import { hopTo } from '#content/transfer/sources/gateway-request.ts';
+import { createGatewaySource } from '#content/transfer/sources/gateway-source.ts';
+import { createQuickLimit } from '#content/transfer/sources/search-limits.ts';
+import { createSources } from '#content/transfer/sources/sources.ts';
+import type { BlockRequests } from '#content/transfer/transport.ts';
 import { serve } from '../../../../http-server.ts';
 
 const cidOf = async (text: string) => CID.createV1(0x55, await sha256.digest(Buffer.from(text)));

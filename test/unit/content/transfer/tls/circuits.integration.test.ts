@@ -4,10 +4,10 @@ import { generateKeyPair } from '@libp2p/crypto/keys';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test } from 'vitest';
-import { rawCode } from '../../../../../src/content/formats/cid-text.ts';
-import { createContentHost } from '../../../../../src/content/transfer/content-host.ts';
-import { secureOutbound } from '../../../../../src/content/transfer/tls/handshake.ts';
-import { onlyNetworkKey } from '../../../../../src/wire/network-key.ts';
+import { onlyNetworkKey } from '#base/wire/trust/network-key.ts';
+import { rawCode } from '#content/ipld/cid-text.ts';
+import { createContentHost } from '#content/transfer/content-host.ts';
+import { secureOutbound } from '#content/transfer/tls/handshake.ts';
 
 const block = Buffer.alloc(1024 * 1024, 7);
 const cid = CID.createV1(rawCode, await sha256.digest(block));

@@ -5,7 +5,7 @@ import {
   decodeEntries,
   encodeEntries,
   encodeFrame,
-} from '../../../../../src/content/transfer/tls/frames.ts';
+} from '#content/transfer/tls/frames.ts';
 import { rawBlock } from '../../dag-blocks.ts';
 
 const entries = ['a', 'b'].map((text, code) => ({ code, cid: rawBlock(text).cid }));

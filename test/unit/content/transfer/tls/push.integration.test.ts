@@ -5,8 +5,8 @@ import {
   encodeEntries,
   encodeNumber,
   frameTypes,
-} from '../../../../../src/content/transfer/tls/frames.ts';
-import { smallFileAdd } from '../../../../../src/content/transfer/transport.ts';
+} from '#content/transfer/tls/frames.ts';
+import { smallFileAdd } from '#content/transfer/transport.ts';
 import { bytesOf, entriesOf, readAll } from '../../../../conformance/content.ts';
 import { rawBlock } from '../../dag-blocks.ts';
 import {

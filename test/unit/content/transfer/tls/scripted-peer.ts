@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import { encodeFrame } from '../../../../../src/content/transfer/tls/frames.ts';
-import { secureOutbound } from '../../../../../src/content/transfer/tls/handshake.ts';
-import { onlyNetworkKey } from '../../../../../src/wire/network-key.ts';
+import { onlyNetworkKey } from '#base/wire/trust/network-key.ts';
+import { encodeFrame } from '#content/transfer/tls/frames.ts';
+import { secureOutbound } from '#content/transfer/tls/handshake.ts';
 import type { Open } from '../../engine-fixture.ts';
 
 export const frame = (type: number, ...parts: Uint8Array[]) =>

@@ -8,7 +8,7 @@ import {
   encodeEntries,
   frameTypes,
   wantKinds,
-} from '../../../../../src/content/transfer/tls/frames.ts';
+} from '#content/transfer/tls/frames.ts';
 import { bytesOf, entriesOf, readAll } from '../../../../conformance/content.ts';
 import { rawBlock } from '../../dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, type Open } from '../../engine-fixture.ts';

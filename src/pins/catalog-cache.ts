@@ -1,9 +1,0 @@
-/** Keeps the answers of catalog queries until this node applies the next log entry. */
-import { type AnswerCache, createAnswerCache } from '../node/replica/answer-cache.ts';
-import type { CatalogReader } from './api.ts';
-
-export const createCatalogCache = <T>(deps: CatalogReader): AnswerCache<T> =>
-  createAnswerCache({
-    answersMax: 2000,
-    isCurrent: (readIndex) => readIndex >= deps.freshness().appliedIndex,
-  });

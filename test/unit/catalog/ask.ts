@@ -1,6 +1,0 @@
-/** Asks a named query of a catalog under test, with any arguments, also wrong ones. */
-import type { DatabaseSync } from 'node:sqlite';
-import { type QueryName, queries } from '../../../src/catalog/queries.ts';
-
-export const ask = (db: DatabaseSync, name: QueryName, args: unknown = {}): unknown =>
-  queries[name](db, args as never);
