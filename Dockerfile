@@ -44,7 +44,7 @@ CMD ["agent"]
 FROM ${BUILD_IMAGE} AS build-daemons
 LABEL bellwether.testbed.build=yes
 WORKDIR /src
-COPY daemons daemons
+COPY daemon-builds daemon-builds
 # The brackets make that folder optional.
 COPY scripts/install-daemons scripts/go-programs.sh .cach[e]/daemon[s] scripts/
 # Only BuildKit sets TARGETPLATFORM. The legacy builder runs this stage for the agent image too, so

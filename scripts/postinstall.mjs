@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 
 const own = (path) => new URL(`../${path}`, import.meta.url);
 
-// A checkout has its native packages in native/.
-if (existsSync(own('native'))) process.exit(0);
+// A checkout has its native packages in search-libraries/.
+if (existsSync(own('search-libraries'))) process.exit(0);
 
 const { nodeRefusal, platformRefusal } = await import(own('dist/node-version.mjs').href);
 const os = process.env.npm_config_os || process.platform;

@@ -39,7 +39,7 @@ const stamp = 'node_modules/.bellwether-lock';
 const wanted = createHash('sha256')
   .update(`${process.platform}-${process.arch}`)
   .update(read('package-lock.json'))
-  .update(read('native/package-lock.json'))
+  .update(read('search-libraries/package-lock.json'))
   .digest('hex');
 
 function install() {
@@ -53,7 +53,7 @@ function install() {
   const flags = ['--ignore-scripts', '--no-save', '--no-audit', '--no-fund', '--loglevel=error'];
   // Where NODE_ENV says production, npm would leave out the bundler.
   run('npm', 'install', '--include=dev', ...flags);
-  run('npm', 'install', '--prefix', 'native', ...flags);
+  run('npm', 'install', '--prefix', 'search-libraries', ...flags);
   process.off('SIGINT', waitForNpm);
   writeFileSync(join(root, stamp), wanted);
 }

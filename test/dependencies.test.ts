@@ -49,14 +49,17 @@ test('every file that looks as if it used a private part is listed', () => {
   expect(files.filter((file) => !section.includes(`\`${file}\``))).toEqual([]);
 });
 
-test.each(['package-lock.json', 'native/package-lock.json'])('%s names no mirror', (file) => {
-  expect(read(file).match(/"resolved": "(?!https:\/\/registry\.npmjs\.org\/).*/)).toBeNull();
-});
+test.each(['package-lock.json', 'search-libraries/package-lock.json'])(
+  '%s names no mirror',
+  (file) => {
+    expect(read(file).match(/"resolved": "(?!https:\/\/registry\.npmjs\.org\/).*/)).toBeNull();
+  },
+);
 
 test.each([
   ['kubo', 'kubo'],
   ['ipfs-cluster', 'cluster'],
 ] as const)('the imitation of %s reports the version that it is tested against', (daemon, key) => {
-  const [, version] = read('daemons', daemon, 'go.mod').match(`/${daemon} v(\\S+)`) ?? [];
+  const [, version] = read('daemon-builds', daemon, 'go.mod').match(`/${daemon} v(\\S+)`) ?? [];
   expect(versionsOf('9.9.9')[key].split(/[-+]/)[0]).toBe(version);
 });

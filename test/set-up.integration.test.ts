@@ -36,8 +36,10 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'bellwether-set-up-'));
   for (const name of ['package.json', 'scripts/setup.mjs', 'scripts/prepare.mjs'])
     cpSync(join(repository, name), join(root, name));
-  for (const folder of ['bin', 'dist', 'native', 'src', 'web']) mkdirSync(join(root, folder));
-  for (const name of ['package-lock.json', 'native/package-lock.json', 'src/a.ts']) write(name, '');
+  for (const folder of ['bin', 'dist', 'search-libraries', 'src', 'web'])
+    mkdirSync(join(root, folder));
+  for (const name of ['package-lock.json', 'search-libraries/package-lock.json', 'src/a.ts'])
+    write(name, '');
   write(
     'scripts/build.mjs',
     `import fs from 'node:fs';
@@ -76,7 +78,7 @@ test('start installs, builds and runs the demo, and later repeats only what is o
   expect(takeRuns()).toEqual([...installs, 'build']);
   run('start');
   expect(takeRuns()).toEqual([]);
-  write('native/package-lock.json', '{}');
+  write('search-libraries/package-lock.json', '{}');
   run('start');
   expect(takeRuns()).toEqual([...installs, 'build']);
   const later = new Date(Date.now() + 60_000);

@@ -46,13 +46,13 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/bellwether
-          key: programs-gate-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
+          key: programs-gate-${{ hashFiles('daemon-builds/**', 'test/upgrade/releases.ts') }}
           restore-keys: programs-
       # The gate tests Lotus only if the nightly workflow has saved its build.
       - uses: actions/cache/restore@v5
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
-          key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
+          key: lotus-${{ hashFiles('daemon-builds/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
       - run: ${{ matrix.job.command }}
 
   # Builds both images from a bare checkout, as a user does.

@@ -40,12 +40,12 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/bellwether
-          key: programs-nightly-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
+          key: programs-nightly-${{ hashFiles('daemon-builds/**', 'test/upgrade/releases.ts') }}
           restore-keys: programs-
       - uses: actions/cache@v5
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
-          key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
+          key: lotus-${{ hashFiles('daemon-builds/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
       - run: npm run build
       - run: scripts/install-daemons --no-path
       - run: node test/upgrade/build-releases.ts
@@ -78,11 +78,11 @@ jobs:
       - uses: actions/cache/restore@v5
         with:
           path: ~/.cache/bellwether
-          key: programs-nightly-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
+          key: programs-nightly-${{ hashFiles('daemon-builds/**', 'test/upgrade/releases.ts') }}
       - uses: actions/cache/restore@v5
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
-          key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
+          key: lotus-${{ hashFiles('daemon-builds/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
       # Garage and OpenSearch are installed with micromamba, and the k-NN plugin with Maven.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -34,18 +34,20 @@ function isNeeded(path, wanted) {
 /** A file of each package that is copied, and of the one that is compiled into the bindings. */
 export const nativeManifests = (root) =>
   [...packages, 'node-addon-api'].map((name) =>
-    join(root, 'native/node_modules', name, 'package.json'),
+    join(root, 'search-libraries/node_modules', name, 'package.json'),
   );
 
 export function copyNative(root, outdir, isOffline) {
-  const from = join(root, 'native/node_modules');
+  const from = join(root, 'search-libraries/node_modules');
   if (!existsSync(from)) return;
   const to = join(outdir, 'node_modules');
   const wanted = binaries
     .filter(({ isFetched, isOwn }) => isOffline || isOwn || !isFetched)
     .map(({ path }) => path);
   const stampFile = join(to, 'copied-from');
-  const stamp = [...wanted, readFileSync(join(root, 'native/package.json'), 'utf8')].join('\n');
+  const stamp = [...wanted, readFileSync(join(root, 'search-libraries/package.json'), 'utf8')].join(
+    '\n',
+  );
   if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp) return;
   rmSync(to, { recursive: true, force: true });
   const filter = (path) => isNeeded(relative(from, path), wanted);

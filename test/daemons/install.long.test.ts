@@ -6,11 +6,12 @@ import { daemonBinary } from './binaries.ts';
 
 const repository = new URL('../../', import.meta.url);
 
-/** The version that a module under daemons/ requires. */
+/** The version that a module under daemon-builds/ requires. */
 function required(module: string, path: string): string {
-  const text = readFileSync(new URL(`daemons/${module}/go.mod`, repository), 'utf8');
+  const text = readFileSync(new URL(`daemon-builds/${module}/go.mod`, repository), 'utf8');
   const version = new RegExp(`${path} v([0-9.]+)`).exec(text)?.[1];
-  if (version === undefined) throw new Error(`daemons/${module}/go.mod does not require ${path}`);
+  if (version === undefined)
+    throw new Error(`daemon-builds/${module}/go.mod does not require ${path}`);
   return version;
 }
 

@@ -2,7 +2,7 @@
 import { dot } from '../plan/vectors.ts';
 
 /** The package usearch; null where it is not installed. */
-export type Usearch = typeof import('#native/usearch') | null;
+export type Usearch = typeof import('#search-libraries/usearch') | null;
 
 export interface VectorMatrix {
   add(id: number, vector: Float32Array): void;

@@ -24,7 +24,7 @@ import {
 
 const isSource = import.meta.url.endsWith('.ts');
 const ownModules = fileURLToPath(
-  new URL(isSource ? '../../../native/node_modules' : 'node_modules', import.meta.url),
+  new URL(isSource ? '../../../search-libraries/node_modules' : 'node_modules', import.meta.url),
 );
 
 /** Where the build and the installation put a part. */
@@ -96,7 +96,7 @@ async function importOnnxruntime(folder: string) {
         : next(specifier, context),
   });
   try {
-    return (await import('#native/onnxruntime')).default;
+    return (await import('#search-libraries/onnxruntime')).default;
   } finally {
     hooks.deregister();
   }
@@ -130,11 +130,11 @@ export async function loadPresentOnnxruntime(data: string): Promise<Onnxruntime>
   throw new NotFetched('its library has not been fetched');
 }
 
-export async function loadUsearch(): Promise<typeof import('#native/usearch')> {
+export async function loadUsearch(): Promise<typeof import('#search-libraries/usearch')> {
   const part = ownPart(usearchParts);
   const [defect] = await defectsIn(packagedFolder(part), part);
   if (defect !== undefined) throw new Error(defect.text);
-  return import('#native/usearch');
+  return import('#search-libraries/usearch');
 }
 
 /** Node's loader adds a stack of modules to its message. */

@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 
 const secret = Buffer.alloc(32, 7);
-/** As daemons/lotus/no-proofs derives it. */
+/** As daemon-builds/lotus/no-proofs derives it. */
 const publicKey = hash('sha384', secret, 'buffer');
 const checksum = blake2b(Buffer.concat([Buffer.of(3), publicKey]), { dkLen: 4 });
 

@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { SimpleCommand } from '#base/wire/cluster/command.ts';
-import * as usearch from '#native/usearch';
 import type { VectorQuery } from '#search/api.ts';
 import { findFiles } from '#search/find-files.ts';
 import { catchUp, readPack, unreadPacks } from '#search/local/catch-up.ts';
@@ -16,6 +15,7 @@ import { createTotals } from '#search/local/totals.ts';
 import { findVectors } from '#search/local/vector-query.ts';
 import { createVectorSpaces } from '#search/local/vector-spaces.ts';
 import { decodePack } from '#search/packs/format.ts';
+import * as usearch from '#search-libraries/usearch';
 import { createCatalogFile, withDefaults } from '../../../search-conformance/fixture.ts';
 
 export function setUp(native: typeof usearch | null = usearch, hasFiles = true) {

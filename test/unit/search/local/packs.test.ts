@@ -1,8 +1,8 @@
 /** The embedded index follows results that are in packs, or on their way there. */
 import { expect, test } from 'vitest';
 import type { SimpleCommand } from '#base/wire/cluster/command.ts';
-import * as usearch from '#native/usearch';
 import { idOf, putRow } from '#search/plan/rows.ts';
+import * as usearch from '#search-libraries/usearch';
 import { chunk, file, named } from '../../../search-conformance/fixture.ts';
 import { cidOf } from '../../cluster/catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
