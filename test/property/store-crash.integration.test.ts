@@ -20,10 +20,8 @@ import {
 } from '../unit/cluster/log/log-fixture.ts';
 import { MemoryDisk } from '../unit/cluster/log/memory-disk.ts';
 
-const processes = { self: () => ({ pid: 1, started: '1', boot: '1' }), alive: () => false };
-
 const openOn = (disk: MemoryDisk): Promise<LogStore> =>
-  openLogStore({ dir: 'log', clusterId, epoch, identity, segmentBytes: 1500, disk, processes });
+  openLogStore({ dir: 'log', clusterId, epoch, identity, segmentBytes: 1500, disk });
 
 /** What the store holds: hard state, start, and every entry that ever was at its place. */
 interface Model {

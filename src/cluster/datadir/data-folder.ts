@@ -7,6 +7,7 @@
  * log, or a log without its key, is detected and the agent refuses to start. Between those two
  * writes the certificate comes last: a folder that has it has everything that a start needs.
  */
+
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +24,7 @@ import { certificateSchema } from '#base/wire/cluster/member.ts';
 import { diskError } from '../log/disk.ts';
 import { identityFile } from '../mesh/identity.ts';
 import { finishChange } from './atomic-swap.ts';
-import { certificateFile } from './file-names.ts';
+import { certificateFile, lockFile } from './file-names.ts';
 import { wayBack } from './remedies.ts';
 
 const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
@@ -104,7 +105,7 @@ const sqliteBusy = 5;
 
 /** SQLite only reports that it can't open the file, so the operating system is asked why. */
 function openLock(path: string): DatabaseSync {
-  const file = join(path, 'lock.sqlite');
+  const file = join(path, lockFile);
   try {
     return new DatabaseSync(file);
   } catch (thrown) {

@@ -7,3 +7,5 @@ export const authorityFile = 'authority.json';
 
 /** The folder of the pin table of the kubo engines, inside the content folder. */
 export const kuboFolder = 'kubo';
+/** An empty database, whose lock keeps a second agent or command out of the folder. */
+export const lockFile = 'lock.sqlite';

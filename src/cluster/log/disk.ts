@@ -37,8 +37,6 @@ export interface Disk {
   list(dir: string): Promise<string[]>;
   makeDir(dir: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** False if `to` is there already. */
-  link(from: string, to: string): Promise<boolean>;
   /** False if there was no such file. */
   remove(path: string): Promise<boolean>;
   /** Creations, renames and removals in `dir` are durable when it resolves. */
@@ -214,7 +212,6 @@ export function createDisk(): Disk {
       }
     },
     rename: (from, to) => fs.rename(from, to),
-    link: (from, to) => unless('EEXIST', false, () => fs.link(from, to).then(() => true)),
     remove: (path) => unless('ENOENT', false, () => fs.unlink(path).then(() => true)),
     syncDir: syncFolder,
   };

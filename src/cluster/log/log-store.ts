@@ -1,7 +1,7 @@
 /**
- * The durable log and hard state of one node, in one folder. Opening it locks the folder, checks
- * the log's owner and reads everything. It then either reports exactly what it found or fails with
- * a specific error. After that, the log writer owns the files.
+ * The durable log and hard state of one node, in one folder. Opening it checks the log's owner and
+ * reads everything. It then either reports exactly what it found or fails with a specific error.
+ * After that, the log writer owns the files. The caller holds the data folder's lock.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -13,7 +13,6 @@ import { chainStart } from '#base/wire/cluster/entry.ts';
 import type { HardState, SnapshotMeta } from '../consensus/api.ts';
 import type { LogStore } from './api.ts';
 import { createDisk, type Disk, diskError } from './disk.ts';
-import { type FolderLock, lockFolder, type Processes, processes } from './folder-lock.ts';
 import {
   emptyHardState,
   type LogEnd,
@@ -47,7 +46,6 @@ export interface LogStoreOptions {
   /** @default 8 MiB */
   readonly segmentBytes?: number;
   readonly disk?: Disk;
-  readonly processes?: Processes;
   readonly nowMs?: () => number;
 }
 
@@ -186,15 +184,13 @@ interface Closable {
 
 const furthest = (a: LogEnd, b: LogEnd): LogEnd => (b.seq > a.seq ? b : a);
 
-async function openLocked(
+async function openFiles(
   disk: Disk,
   options: LogStoreOptions,
-  lock: FolderLock,
   opened: Closable[],
 ): Promise<LogStore> {
   const { dir, epoch } = options;
-  const notes: string[] = lock.note === null ? [] : [lock.note];
-  notes.push(...(await removeTempFiles(disk, dir)));
+  const notes = [...(await removeTempFiles(disk, dir))];
   notes.push(...(await openHeader(disk, options)));
   const hard = await requireRedundantFile(disk, dir, hardStateName, parseHardState);
   opened.push(hard.file);
@@ -239,13 +235,6 @@ async function openLocked(
       // What the log has forgotten must not stay in memory for the life of the process.
       restored = { ...restored, entries: restored.entries.filter(({ index }) => index > to.index) };
     },
-    close: async () => {
-      try {
-        await writer.close();
-      } finally {
-        await lock.release();
-      }
-    },
   };
 }
 
@@ -254,13 +243,11 @@ export async function openLogStore(options: LogStoreOptions): Promise<LogStore> 
   const disk = options.disk ?? createDisk();
   try {
     await disk.makeDir(options.dir);
-    const lock = await lockFolder(disk, options.dir, options.processes ?? processes);
     const opened: Closable[] = [];
     try {
-      return await openLocked(disk, options, lock, opened);
+      return await openFiles(disk, options, opened);
     } catch (thrown) {
       for (const file of opened) await file.close();
-      await lock.release();
       throw thrown;
     }
   } catch (thrown) {

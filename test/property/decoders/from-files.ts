@@ -11,7 +11,6 @@ import { lastJoinRequest } from '#cluster/datadir/data-folder.ts';
 import { extractBackup } from '#cluster/log/backup-file.ts';
 import { crc32c } from '#cluster/log/crc32c.ts';
 import { readLine } from '#cluster/log/event-line.ts';
-import { lockFolder } from '#cluster/log/folder-lock.ts';
 import { parseHardState } from '#cluster/log/hard-state.ts';
 import { parseHeader } from '#cluster/log/log-store.ts';
 import { batchHeadBytes, encodeBatch, readHead, readRecords } from '#cluster/log/record.ts';
@@ -127,11 +126,6 @@ export function openFileDecoders(): { readonly decoders: Decoders; remove(): voi
       parseHardState: inTwin(parseHardState),
       parseStart: inTwin(parseStart),
       parseHeader: inTwin(parseHeader),
-      readLock: (bytes) => {
-        const disk = MemoryDisk.of(new Map([['lock.1', Buffer.from(bytes)]]));
-        const self = { pid: 1, started: '', boot: '' };
-        return lockFolder(disk, '/log', { self: () => self, alive: () => false });
-      },
       loadConfig: inFile('config.yaml', config),
       readCertificateFile: inFile('certificate.jwt', (folder) => config(folder, null)),
       readNodeFile: inFile('node.json', lastJoinRequest),

@@ -21,7 +21,8 @@ import type { Suspended } from '#cluster/catalog/pins/suspension.ts';
 import type { RowRewrite } from '#cluster/catalog/restore-fixup.ts';
 import { configSchema } from '#cluster/config/schema.ts';
 import { legacyOfBackup } from '#cluster/consensus/new-log.ts';
-import type { MemberFile } from '#cluster/datadir/data-folder.ts';
+import { type MemberFile, takeLock } from '#cluster/datadir/data-folder.ts';
+import { lockFile } from '#cluster/datadir/file-names.ts';
 import { type ExtractedBackup, extractBackup } from '#cluster/log/backup-file.ts';
 import { createDisk } from '#cluster/log/disk.ts';
 import { loadIdentity } from '#cluster/mesh/identity.ts';
@@ -184,7 +185,7 @@ const nodeFile = 'node.json';
 const draftName = '.restoring';
 const contentName = 'content';
 /** Entries that an empty folder may have. A new volume may contain `lost+found`. */
-const nothings: readonly string[] = [draftName, 'lost+found'];
+const nothings: readonly string[] = [draftName, lockFile, 'lost+found'];
 
 /** Any of these means that the folder holds a node, or something to repair. */
 const ofNodes = [nodeFile, 'identity.key', 'log', 'catalog', 'change.json'];
@@ -265,10 +266,14 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   await mustBeEmpty(data);
   // An existing folder may be a mount point: it can't be replaced, and the free space is inside.
-  const dir = existsSync(data) ? join(data, draftName) : `${data}${draftName}`;
-  await rm(dir, { recursive: true, force: true });
+  const isThere = existsSync(data);
+  const dir = isThere ? join(data, draftName) : `${data}${draftName}`;
   makeFolder(dir, 0o700);
-  return withTempFiles(dir, () => restoreInto(dir, data, options));
+  // A draft that becomes the data folder takes its lock along.
+  using _lock = takeLock(isThere ? data : dir);
+  for (const name of await readdir(dir))
+    if (isThere || name !== lockFile) await rm(join(dir, name), { recursive: true });
+  return await withTempFiles(dir, () => restoreInto(dir, data, options));
 }
 
 /** Moves `node.json` last, so that no agent starts on an interrupted restore. */

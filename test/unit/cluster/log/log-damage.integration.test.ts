@@ -15,14 +15,10 @@ import { MemoryDisk } from './memory-disk.ts';
 /** The sample takes every third byte and length, in every file and at every bit position. */
 const step = runsWholeTables ? 1 : 3;
 const lastBatchEntries = 3;
-const processes = {
-  self: () => ({ pid: 1, started: '1', boot: '1' }),
-  alive: () => false,
-};
 
 function openOn(disk: MemoryDisk): Promise<LogStore> {
   const options = { dir: 'log', clusterId, epoch, identity, segmentBytes: 640 };
-  return openLogStore({ ...options, disk, processes });
+  return openLogStore({ ...options, disk });
 }
 
 interface Image {
@@ -54,7 +50,6 @@ async function image(closed: boolean): Promise<Image> {
   >[0];
   if (closed) await store.close();
   const files = (closed ? disk : disk.afterCrash(lost)).files();
-  files.delete('lock.1');
   return { files, store: await openOn(MemoryDisk.of(files)) };
 }
 

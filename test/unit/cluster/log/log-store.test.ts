@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { cp, link, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { cp, link, readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -287,24 +287,6 @@ test('on a network mount, the path is looked up beside each write', () =>
   }));
 
 describe('refusals', () => {
-  test('a second store on the folder, until the first is closed', () =>
-    withFolder(async (dir) => {
-      const store = await openAt(dir);
-      await expect(openAt(dir)).rejects.toMatchObject({ code: 'already-running' });
-      await store.close();
-      await (await openAt(dir)).close();
-    }));
-
-  test('a lock whose owner is gone is taken over and noted', () =>
-    withFolder(async (dir) => {
-      await (await openAt(dir)).close();
-      const owner = { pid: process.pid, started: 'another time', boot: 'this boot' };
-      await writeFile(join(dir, 'log', 'lock.3'), JSON.stringify(owner));
-      const store = await openAt(dir);
-      expect(store.report.notes.join()).toContain(`pid ${process.pid}`);
-      await store.close();
-    }));
-
   test('the log of another identity, cluster or epoch, naming both', () =>
     withFolder(async (dir) => {
       await (await openAt(dir)).close();

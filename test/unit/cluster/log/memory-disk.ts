@@ -185,15 +185,6 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  async link(from: string, to: string): Promise<boolean> {
-    await this.#operation();
-    const node = this.#names.get(basename(from));
-    if (node === undefined) throw Object.assign(new Error(`no ${from}`), { code: 'ENOENT' });
-    if (this.#names.has(basename(to))) return false;
-    this.#rename((names) => names.set(basename(to), node));
-    return true;
-  }
-
   async remove(path: string): Promise<boolean> {
     await this.#operation();
     const was = this.#names.has(basename(path));
