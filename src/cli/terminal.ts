@@ -2,7 +2,9 @@
  * Fits text to the terminal, and colours it. In a pipe there is no width unless COLUMNS gives one,
  * and no colour, so scripts see whole lines.
  */
-import { stripVTControlCharacters, styleText } from 'node:util';
+import { styleText } from 'node:util';
+import stringWidth from 'fast-string-width';
+import { wrapAnsi } from 'fast-wrap-ansi';
 
 export interface Terminal {
   /** Set if standard output is a terminal. */
@@ -33,16 +35,8 @@ export function paint(colour: 'red' | 'yellow' | 'green' | 'dim', text: string):
   return styleText(colour, text, { validateStream: false });
 }
 
-const wide =
-  /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff01-\uff60]/u;
-
-/** The columns that the text takes: two for a wide character, none for a combining one. */
-export function widthOf(text: string): number {
-  if (/^[ -~]*$/.test(text)) return text.length;
-  let width = 0;
-  for (const character of text.replace(/\p{M}/gu, '')) width += wide.test(character) ? 2 : 1;
-  return width;
-}
+/** The columns that the text takes: two for a wide character, none for a colour or an accent. */
+export const widthOf = (text: string): number => stringWidth(text);
 
 /** Shortens the text in its middle, which keeps the end of a file's name. */
 export function shortenMiddle(text: string, width: number): string {
@@ -56,21 +50,18 @@ export function shortenMiddle(text: string, width: number): string {
   return `${head.join('')}…${tail.join('')}`;
 }
 
+/** Stands for a space at which no line is broken. It is a noncharacter. */
+const joiner = '\ufdd0';
+
 /**
  * Breaks text at spaces. A word is never broken, so a CID can be copied, and neither is a command
  * in quotes that fits a line.
  */
 export function linesWithin(text: string, width: number): string[] {
-  const words = (text.match(/ *(?:`[^`]*`|'bellwether [^']*'|[^ ])+/g) ?? []).flatMap((word) =>
-    widthOf(word.trim()) > width ? (word.match(/ *[^ ]+/g) ?? []) : word,
+  const joined = text.replace(/`[^`]*`|'bellwether [^']*'/g, (command) =>
+    widthOf(command) > width ? command : command.replaceAll(' ', joiner),
   );
-  const lines: string[] = [];
-  for (const word of words) {
-    const last = lines.at(-1);
-    if (last !== undefined && widthOf(last + word) <= width) lines[lines.length - 1] = last + word;
-    else lines.push(word.trimStart());
-  }
-  return lines.length === 0 ? [''] : lines;
+  return wrapAnsi(joined, width).replaceAll(joiner, ' ').split('\n');
 }
 
 /** A label and its text, whose further lines hang below the first. The label may be coloured. */
@@ -101,7 +92,7 @@ export function wrapText(text: string): string {
   const width = columns();
   if (width === null) return text;
   const within = (line: string): string => {
-    if (widthOf(stripVTControlCharacters(line)) <= width || line.endsWith(' \\')) return line;
+    if (widthOf(line) <= width || line.endsWith(' \\')) return line;
     const [, before, command] = endsInCommand.exec(line) ?? [];
     if (before !== undefined && command !== undefined)
       return (

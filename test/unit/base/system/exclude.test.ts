@@ -29,8 +29,12 @@ test('a glob excludes the files that git ignores for it', () => {
   }
 });
 
-test('braces work too, and an accent matches in both of its forms', () => {
-  expect(isExcluded(['*.{map,log}'], 'a/.b.log', false)).toBe(true);
+test.each(['*.{map,log}', '*.@(key|pem)', '!(index.html)'])('%s is refused', (glob) => {
+  expect(() => isExcluded([glob], 'a.key', false)).toThrow('repeat the option for each');
+});
+
+test('an escaped brace is a character, and an accent matches in both of its forms', () => {
+  expect(isExcluded(['\\{a,b}'], '{a,b}', false)).toBe(true);
   expect(isExcluded(['caf\u00e9'], 'cafe\u0301', false)).toBe(true);
 });
 
