@@ -8,13 +8,13 @@
 import type { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { Command } from 'commander';
 import { connect } from '#api/client/connect.ts';
 import type { AddressOptions, Client } from '#api/client/index.ts';
 import { certificatesIn, trustOf } from '#api/client/trust.ts';
 import { asAgentError, type ErrorCode, errorText } from '#base/error.ts';
 import { expandHome, homeFolder } from '#base/system/home.ts';
-import { savedText } from '#base/system/saved-text.ts';
 import { systemReason } from '#base/system-reason.ts';
 import { isServiceLink } from '#cluster/config/as-typed.ts';
 import { recordedAgentCertificates, recordedAgentUrl } from '#cluster/datadir/agent-url.ts';
@@ -77,7 +77,7 @@ function readCaFile(file: string, source: string): string[] {
   }
   let found: X509Certificate[];
   try {
-    found = certificatesIn(savedText(bytes) ?? bytes.toString('latin1'));
+    found = certificatesIn(legacyHookDecode(bytes));
   } catch (cause) {
     throw refusal(`holds a damaged certificate: ${errorText(cause)}`, cause);
   }
@@ -95,7 +95,7 @@ function tokenIn(file: string, named: boolean): string | null {
     const why = `${file}: ${systemReason(cause)}`;
     throw new ExitError('usage', `the token can't be read: ${why}`, { cause });
   }
-  return tokenFrom(savedText(bytes) ?? bytes.toString('utf8'), `the token file ${file}`);
+  return tokenFrom(legacyHookDecode(bytes), `the token file ${file}`);
 }
 
 /**

@@ -1,16 +1,17 @@
 /** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
 
 import { createReadStream } from 'node:fs';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { AgentError, systemCode } from '#base/error.ts';
 import { peek, unpacked } from '#base/system/byte-streams.ts';
+import { savedTextOf } from '#base/system/saved-text.ts';
 import { systemReason } from '#base/system-reason.ts';
 import { plural } from '#base/words.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
-import { asUtf8, linesOf } from './lines.ts';
+import { linesOf } from './lines.ts';
 import { documentItems, isDocument } from './pin-lists/document.ts';
-import type { Item, ListedPin } from './pin-lists/entry.ts';
-import { canonicalOf, itemOf, readPinLine } from './pin-lists/entry.ts';
+import { canonicalOf, type Item, itemOf, type ListedPin, readPinLine } from './pin-lists/entry.ts';
 import { headerIn, tableItems } from './pin-lists/table.ts';
 import { clean } from './table.ts';
 
@@ -25,15 +26,15 @@ const tellEveryMs = 5000;
 
 const lineBytesMax = 100_000;
 const startBytes = 16 * 1024;
-/** A byte order mark, and the comments or Markdown fence above the list. `#,CID` is a header. */
-const preamble = /^(\xef\xbb\xbf)?(\s*(#(?! ?[,;|\t].*(cid|hash|content ?id))|\/\/|```).*[\r\n])*/i;
+/** The comments or Markdown fence above the list. `#,CID` is a header. */
+const preamble = /^(\s*(#(?! ?[,;|\t].*(cid|hash|content ?id))|\/\/|```).*[\r\n])*/i;
 const closingFence = /[\r\n]```\s*$/;
 /** The start of an xlsx, ods or xls file. */
 const workbook =
   /^PK.{28,}(\[Content_Types\]\.xml|xl\/|opendocument\.spreadsheet)|^\xd0\xcf.\xe0\xa1\xb1/s;
 const lineEndsOf = (text: string): string => text.replace(/[^\r\n]/g, '');
 
-async function* withoutPreamble(text: AsyncIterable<string>): AsyncGenerator<string> {
+async function* withoutPreamble(text: AsyncIterable<string> | string[]): AsyncGenerator<string> {
   let isFirst = true;
   let isFenced = false;
   for await (const chunk of text) {
@@ -55,10 +56,10 @@ async function* unlessWorkbook(source: AsyncIterable<Uint8Array>): AsyncGenerato
 export async function* pinItems(source: AsyncIterable<Uint8Array>): AsyncGenerator<Item> {
   const { head, all } = await peek(unpacked(unlessWorkbook(source)), startBytes);
   let start = '';
-  for await (const chunk of withoutPreamble(asUtf8([head]))) start += chunk;
-  if (isDocument(start)) return yield* documentItems(withoutPreamble(asUtf8(all)));
+  for await (const chunk of withoutPreamble([`${legacyHookDecode(head)}\n`])) start += chunk;
+  if (isDocument(start)) return yield* documentItems(withoutPreamble(savedTextOf(all)));
   const header = /^\s*\{/.test(start) ? null : headerIn(start);
-  if (header !== null) return yield* tableItems(withoutPreamble(asUtf8(all)), header);
+  if (header !== null) return yield* tableItems(withoutPreamble(savedTextOf(all)), header);
   for await (const { number: line, text, error } of linesOf(all, lineBytesMax))
     yield error === null ? itemOf(line, () => readPinLine(text, Date.now())) : { line, error };
 }

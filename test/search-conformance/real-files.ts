@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { detectMediaType } from '#base/system/media-type.ts';
 import type { FileQuery } from '#search/api.ts';
 import { extract } from '#search/extract/extract-text.ts';
-import { detectMediaType } from '#search/extract/media-type.ts';
 import { idOf, putRow } from '#search/plan/rows.ts';
 import { bytesOfVector } from '#search/plan/vectors.ts';
 import { cidOf, pin } from '../unit/cluster/catalog/log-writer.ts';

@@ -54,3 +54,10 @@ export async function* unpacked(source: Bytes): Bytes {
     throw new AgentError('bad-request', `the gzip data is damaged or cut off: ${errorText(cause)}`);
   }
 }
+
+/** All bytes of a short stream. */
+export async function collectBytes(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of source) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}

@@ -1,12 +1,35 @@
-/** Decodes text as editors and shells save it. Windows PowerShell writes UTF-16 by default. */
-import { isUtf8 } from 'node:buffer';
+/**
+ * Decodes text that must not change on the way: UTF-8, or UTF-16 with a byte order mark, as Windows
+ * PowerShell writes it.
+ */
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import { AgentError } from '../error.ts';
 
-/** UTF-8, or UTF-16 with a byte order mark. The mark is dropped. Returns null for other bytes. */
-export function savedText(bytes: Buffer): string | null {
-  const mark = bytes.toString('hex', 0, 2);
-  if (mark !== 'fffe' && mark !== 'feff')
-    return isUtf8(bytes) ? bytes.toString('utf8').replace(/^\ufeff/, '') : null;
-  if (bytes.length % 2 !== 0) return null;
-  const units = Buffer.from(bytes.subarray(2));
-  return (mark === 'feff' ? units.swap16() : units).toString('utf16le');
+type Decode = (bytes?: Uint8Array, options?: { stream: boolean }) => string;
+
+function decoderFor(start: Uint8Array, what: string): Decode {
+  const decoder = new TextDecoder(getBOMEncoding(start) ?? 'utf-8', { fatal: true });
+  return (...part) => {
+    try {
+      return decoder.decode(...part);
+    } catch (cause) {
+      throw new AgentError('bad-request', `${what} is not UTF-8; save it in that encoding`, {
+        cause,
+      });
+    }
+  };
+}
+
+/** Throws `bad-request` for other bytes. */
+export const savedText = (bytes: Uint8Array, what: string): string =>
+  decoderFor(bytes, what)(bytes);
+
+/** The same for a stream. */
+export async function* savedTextOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  let decode: Decode | undefined;
+  for await (const chunk of source) {
+    decode ??= decoderFor(chunk, 'the input');
+    yield decode(chunk, { stream: true });
+  }
+  yield `${decode?.() ?? ''}\n`;
 }

@@ -52,8 +52,7 @@ async function valueFrom({ io }: Context, given = ''): Promise<string> {
       : given.startsWith('@')
         ? contentOf(expandHome(given.slice(1), io.env))
         : Buffer.from(given);
-  const text = savedText(bytes);
-  if (text === null) throw new ExitError('usage', 'the value has bytes that are no UTF-8');
+  const text = savedText(bytes, 'the value');
   try {
     JSON.parse(text);
   } catch (cause) {

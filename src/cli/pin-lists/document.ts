@@ -33,7 +33,7 @@ export function isDocument(start: string): boolean {
   return !/^\s*(\{|$)/.test(second) && /[{,]\s*$/.test(first);
 }
 
-/** `text` is UTF-8 with one character for each byte. An error of syntax ends the list. */
+/** An error of syntax ends the list. */
 export async function* documentItems(text: AsyncIterable<string>): AsyncGenerator<Item> {
   const parser = new JSONParser({ separator: '' });
   const items: Item[] = [];
@@ -103,12 +103,10 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
     } else isList ||= listPaths.includes([...path, key].join('.'));
   };
 
-  const utf8 = new TextDecoder('utf-8', { fatal: true });
   try {
     for await (const chunk of text)
       for (const part of chunk.split(/(?<=\n)/)) {
-        const bytes = Buffer.from(part, 'latin1');
-        parse(() => utf8.decode(bytes, { stream: true }), 'UTF-8');
+        const bytes = Buffer.from(part);
         pendingBytes += bytes.length;
         parse(() => parser.write(bytes), 'valid JSON');
         if (pendingBytes > itemBytesMax) throw new SyntaxError('it has no pin within 1 MiB');

@@ -1,6 +1,5 @@
 /** Reads the pins of a CSV table, whose header names a column of CIDs. */
 
-import { isUtf8 } from 'node:buffer';
 import { pipeline, Readable } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
 import { AgentError } from '#base/error.ts';
@@ -66,12 +65,6 @@ export function headerIn(start: string): Header | null {
   return null;
 }
 
-function decoded(cell: string): string {
-  const bytes = Buffer.from(cell, 'latin1');
-  if (isUtf8(bytes)) return bytes.toString().trim();
-  throw new AgentError('bad-request', 'it is not UTF-8; save the file in that encoding');
-}
-
 const badCell = (column: string, cell: string, wanted: string): AgentError =>
   new AgentError('bad-request', `${column}: got ${JSON.stringify(cell.slice(0, 40))}. ${wanted}`);
 
@@ -98,7 +91,7 @@ const rowsInside = (cell: string): string[] =>
     .filter((line) => /(^|[,;|\t])\s*(Qm\w{44}|ba\w{50,})\s*([,;|\t]|$)/.test(line));
 
 function readRow(fields: readonly (string | undefined)[], row: readonly string[]): PinLine {
-  const cells = row.map((cell, at) => (fields[at] === undefined ? cell.trim() : decoded(cell)));
+  const cells = row.map((cell) => cell.trim());
   if (cells.every((cell) => cell === '')) return 'blank';
   if (cells.slice(fields.length).some((cell) => cell !== ''))
     throw new AgentError('bad-request', 'it has more cells than the header; quote its text');
@@ -120,7 +113,6 @@ function readRow(fields: readonly (string | undefined)[], row: readonly string[]
   return wasUnpinned ? 'skipped' : readPinValue(pin, Date.now());
 }
 
-/** `text` is UTF-8 with one character for each byte. */
 export async function* tableItems(
   text: AsyncIterable<string>,
   { line: headerLine, delimiter }: Header,
@@ -146,8 +138,7 @@ export async function* tableItems(
         continue;
       }
       fields = fieldsOf(row);
-      const titlesOf = (titles: string[]): string =>
-        Buffer.from(titles.join(', '), 'latin1').toString().slice(0, 300);
+      const titlesOf = (titles: string[]): string => titles.join(', ').slice(0, 300);
       if (!fields.includes('cid')) {
         const known = 'name the column of CIDs cid, hash, root cid or content identifier';
         return yield { line, error: `this table has only the titles ${titlesOf(row)}; ${known}` };

@@ -11,12 +11,11 @@ import { updateStateFile } from '#base/system/release.ts';
 import type { Io } from '../io.ts';
 
 async function dataInFile(file: string): Promise<unknown> {
-  const [{ parseConfigYaml }, { savedText }] = await Promise.all([
+  const [{ parseConfigYaml }, { legacyHookDecode }] = await Promise.all([
     import('#cluster/config/yaml.ts'),
-    import('#base/system/saved-text.ts'),
+    import('@exodus/bytes/encoding-lite.js'),
   ]);
-  const bytes = readFileSync(file);
-  const { value } = parseConfigYaml(savedText(bytes) ?? bytes.toString('utf8'));
+  const { value } = parseConfigYaml(legacyHookDecode(readFileSync(file)));
   return (value as { data?: unknown } | null)?.data;
 }
 

@@ -1,10 +1,11 @@
 /** Reads and checks the certificate and key that `http.tls` or `gateway.tls` names. */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { Ms } from '#base/brand.ts';
 import { AgentError, errorText } from '#base/error.ts';
-import { savedText } from '#base/system/saved-text.ts';
 import { systemReason } from '#base/system-reason.ts';
 
 const fileBytesMax = 1024 * 1024;
@@ -39,7 +40,7 @@ async function textOf(paths: TlsPaths, field: Field): Promise<string> {
   const found = await stat(paths[field]).catch(unreadable);
   if (!found.isFile() || found.size > fileBytesMax)
     throw refusal(paths, field, 'is not a file of at most 1 MiB');
-  return savedText(await readFile(paths[field]).catch(unreadable)) ?? '';
+  return legacyHookDecode(await readFile(paths[field]).catch(unreadable));
 }
 
 export const readTlsTexts = async (paths: TlsPaths): Promise<TlsTexts> => ({

@@ -8,11 +8,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { z } from 'zod';
 import { AgentError } from '#base/error.ts';
 import { expecting } from '#base/expected-value.ts';
 import { expandHome, homeFolder } from '#base/system/home.ts';
-import { savedText } from '#base/system/saved-text.ts';
 import { readStored } from '#base/system/stored-file.ts';
 import { systemReason } from '#base/system-reason.ts';
 import { anyHost } from '#base/tcp-address.ts';
@@ -84,8 +84,7 @@ function certifiedDefaults(data: string): Record<string, unknown> {
   const file = join(data, certificateFile);
   const text = readStored(file);
   // Only a certified node has a log.
-  if (text === null && existsSync(join(data, 'log')))
-    throw new AgentError('damaged', `${file} is missing`);
+  if (existsSync(join(data, 'log'))) throw new AgentError('damaged', `${file} is missing`);
   if (text === null) return {};
   const [, payload = ''] = text.split('.');
   try {
@@ -147,10 +146,9 @@ function readFile(file: string, issues: string[]): Given {
     return none;
   }
   try {
-    const text = savedText(bytes);
     // Another encoding does no harm in a comment.
-    const given = parseConfigYaml(text ?? bytes.toString('utf8'));
-    if (text === null && /\ufffd|\\u0000/.test(JSON.stringify(given.value)))
+    const given = parseConfigYaml(legacyHookDecode(bytes));
+    if (/\ufffd|\\u0000/.test(JSON.stringify(given.value)))
       issues.push(`config file ${file} is not UTF-8; save it in that encoding`);
     else if (isSection(given.value)) return given;
     else if (given.value !== null)

@@ -2,13 +2,16 @@
  * Extracts the text and the link targets of a file, by its media type. The reader of a format, with
  * its library, is loaded when the first such file comes.
  */
+import { isUtf8 } from 'node:buffer';
+import { legacyHookDecode } from '@exodus/bytes/encoding-browser.js';
+import { charsetOf } from '#base/charset.ts';
 import { AgentError, errorText } from '#base/error.ts';
+import { detectMediaType } from '#base/system/media-type.ts';
 import { cut, sectionCharactersMax } from '../plan/chunks.ts';
 import { cidPattern } from '../plan/links.ts';
 import { normalizeText } from '../plan/normalize.ts';
-import { decodeText } from './decode-text.ts';
 import { attachmentDepthMax, sniffedBytes } from './limits.ts';
-import { detectMediaType, type Format, formatOf } from './media-type.ts';
+import { type Format, formatOf } from './readable-types.ts';
 import { createTextSink, type ReadAttachment, type TextSink, unreadable } from './text-sink.ts';
 
 export interface Extracted {
@@ -34,10 +37,14 @@ type Reader = (source: Source, sink: TextSink) => Promise<Partial<Extracted> | u
 
 const decoding =
   (load: () => Promise<(text: string, sink: TextSink) => void>): Reader =>
-  async ({ bytes }, sink) => {
-    const { text, charset } = decodeText(bytes);
+  async ({ bytes, mediaType }, sink) => {
+    const charset = charsetOf(bytes, mediaType);
+    const text = legacyHookDecode(bytes, charset);
     (await load())(text.replace(/\0+/g, ' '), sink);
-    return { isPlain: charset === 'utf-8' && !text.includes('\0') };
+    if (charset !== 'utf-8') return { isPlain: false };
+    const isValid = isUtf8(bytes);
+    if (!isValid) sink.omit('some bytes are not UTF-8; save it in that encoding');
+    return { isPlain: isValid && !text.includes('\0') };
   };
 
 /** Nobody expects text from a logo or a recording. */

@@ -15,6 +15,7 @@ import { withFormBody } from '#api/s3/form-body.ts';
 import { readFormPolicy } from '#api/s3/form-policy.ts';
 import { malformedXml, readXml } from '#api/s3/xml-reader.ts';
 import { AgentError } from '#base/error.ts';
+import { detectMediaType } from '#base/system/media-type.ts';
 import { parseXml } from '#base/wire/encoding/xml.ts';
 import { decodeJoinToken } from '#base/wire/trust/join-token.ts';
 import { parseNetworkKey } from '#base/wire/trust/network-key.ts';
@@ -34,10 +35,8 @@ import { readNameKey, verifyRecord } from '#content/ipns/records.ts';
 import { readBucketPolicy } from '#files/buckets/policy-document.ts';
 import { pinTargetOf } from '#files/pins/references.ts';
 import { metadataCommand } from '#replication/plan/metadata.ts';
-import { decodeText } from '#search/extract/decode-text.ts';
 import { extract } from '#search/extract/extract-text.ts';
 import { withPdfium } from '#search/extract/formats/pdfium.ts';
-import { detectMediaType } from '#search/extract/media-type.ts';
 import { linkTarget } from '#search/plan/links.ts';
 import { createTestAgent, token } from '../../unit/api/http/test-agent.ts';
 import type { Decode, Decoders } from './decoder.ts';
@@ -115,9 +114,6 @@ function readFileAttributes(field: string): void {
   assert.equal(mode, mode & 0o7777);
   attributeFields(attributes);
 }
-
-// The charset detector unpacks its model when it is first used, which is no cost of an input.
-decodeText(Uint8Array.of(0xff, 0x20, 0x20));
 
 /** It signed the record in the corpus. */
 const corpusKey = 'k51qzi5uqu5dghujcalhghmu22maey44gftlv5ypj5g1m2igouoeuxf3k4kycw';

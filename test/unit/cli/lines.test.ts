@@ -21,11 +21,11 @@ test.each(['utf8', 'utf16le'] as const)(
   },
 );
 
-test('a line that is too long or not UTF-8 fails alone', async () => {
+test('a line that is too long fails alone', async () => {
   const long = Array(5).fill(Buffer.from('xxxxxxxx'));
-  expect(await read(...long, Buffer.from('\nä\nok', 'latin1'))).toEqual([
-    '1 it has over 10 bytes',
-    '2 it is not UTF-8; save the file in that encoding',
-    '3 ok',
-  ]);
+  expect(await read(...long, Buffer.from('\nok'))).toEqual(['1 it has over 10 bytes', '2 ok']);
+});
+
+test('another encoding is refused with the remedy', async () => {
+  await expect(read(Buffer.from('ä', 'latin1'))).rejects.toThrow('is not UTF-8; save it');
 });

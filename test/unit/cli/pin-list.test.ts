@@ -113,9 +113,7 @@ test.each([
   const forms = [text, windows].map((each) => Buffer.from(each));
   for (const bytes of [...forms, Buffer.from(windows, 'utf16le'), gzipSync(text)])
     expect((await pinsOf(bytes)).filter(isNoColumnNote)).toEqual([{ cid, name }]);
-  expect((await pinsOf(Buffer.from(text, 'latin1'))).filter(isNoColumnNote)).toMatchObject([
-    { error: expect.stringContaining('not UTF-8') },
-  ]);
+  await expect(pinsOf(Buffer.from(text, 'latin1'))).rejects.toThrow('is not UTF-8; save it');
 });
 
 test.each([
@@ -161,7 +159,6 @@ test('a line may give a name, which the agent resolves', () => {
 const checksum = '9f86d081'.repeat(8);
 
 test.each([
-  ['a Western letter in a column that is not read', `cid;name;Ort\n${cid};x;K\xf6ln`],
   ['a checksum beside the CID', `hash,name,cid\n${checksum},x,${cid}`],
   ['a long title', `File Name,Content Identifier (CID),Date\nx,${cid},2024-01-01`],
   ['fields in capitals', JSON.stringify([{ CID: cid, Name: 'x' }])],
@@ -177,7 +174,7 @@ test.each([
   ['an unpinned row', `cid,name,date_unpinned\n${cid},x,null\nbafkqaaa,y,2024-01-01`],
   ['files with CIDs of their own', JSON.stringify({ cid, name: 'x', rows: [{ cid: 'bafkqaaa' }] })],
 ])('a list with %s gives its pin', async (_, text) => {
-  const items = await pinsOf(Buffer.from(text, 'latin1'));
+  const items = await pinsOf(Buffer.from(text));
   expect(items.filter((item) => !item.note && item !== 'skipped')).toEqual([{ cid, name: 'x' }]);
 });
 

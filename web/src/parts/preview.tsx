@@ -3,13 +3,14 @@
  * token. Nothing that could run a script gets a URL of this origin: images and HTML become data
  * URLs, and a blob has a type that this file fixes.
  */
+
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { ExtractedText, FileEntry } from '#api/client/generated/types.ts';
+import { decodeText } from '#base/charset.ts';
 import { get, request, urlOf } from '../api.ts';
 import { count, size } from '../format.ts';
 import { urlBelow } from '../tree.ts';
-import { charsetOf, decode, isText, legacyCharsets } from './charset.ts';
 import { Empty } from './layout.tsx';
 import { Markdown } from './markdown.tsx';
 
@@ -70,24 +71,13 @@ function formatted(text: string, { type, file }: TextProps): VNode {
 }
 
 function Text(props: TextProps): VNode {
-  const { bytes, file } = props;
+  const { bytes, type, file } = props;
   const isCut = (file.bytes ?? 0) > bytes.length;
-  const known = useMemo(() => charsetOf(bytes, isCut), [bytes]);
-  const [chosen, setChosen] = useState<string>(legacyCharsets[0]);
+  const text = useMemo(() => decodeText(bytes, type), [bytes]);
   return (
     <>
       {isCut && <Empty>Only the first {size(textBytesMax)} are shown.</Empty>}
-      {known === null && (
-        <label class="buttons">
-          It is not UTF-8. Read it as
-          <select value={chosen} onChange={({ currentTarget }) => setChosen(currentTarget.value)}>
-            {legacyCharsets.map((charset) => (
-              <option key={charset}>{charset}</option>
-            ))}
-          </select>
-        </label>
-      )}
-      {formatted(decode(bytes, known ?? chosen), props)}
+      {formatted(text, props)}
     </>
   );
 }
@@ -105,13 +95,17 @@ const Extracted = ({ text, nextOffset }: ExtractedText): VNode => (
   </>
 );
 
+/** Text has no control characters but white space, and those that a terminal's log holds. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it looks for
+const controls = /[\0-\x06\x0e-\x1a\x1c-\x1f]/;
+
 /** The bytes decide, because many kinds of text have a media type of their own, or none. */
 async function textPreview(source: Source, type: string): Promise<VNode> {
   const { url, signal, file } = source;
   const isCut = (file.bytes ?? 0) > textBytesMax;
   const headers: Record<string, string> = isCut ? { range: `bytes=0-${textBytesMax - 1}` } : {};
   const bytes = new Uint8Array(await (await request(url, { signal, headers })).arrayBuffer());
-  const isBinary = !type.startsWith('text/') && !isText(bytes);
+  const isBinary = !type.startsWith('text/') && controls.test(decodeText(bytes, type));
   const extracted = await source.extracted;
   if (extracted !== null && (isBinary || encodedTypes.test(extracted.mediaType)))
     return <Extracted {...extracted} />;

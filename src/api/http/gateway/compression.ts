@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { brotliCompress, constants, gzip } from 'node:zlib';
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
+import { collectBytes } from '#base/system/byte-streams.ts';
 import { createSemaphore } from '#base/system/semaphore.ts';
-import { collectBytes } from '../server/byte-range.ts';
 
 const mebibyte = 1024 * 1024;
 const fileBytesMin = 256;

@@ -1,16 +1,19 @@
 /** The responses for UnixFS: a file, a folder's index or listing, or an archive. */
+
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '#base/error.ts';
+import { collectBytes } from '#base/system/byte-streams.ts';
+import { headBytes } from '#base/system/media-type.ts';
 import type { Span } from '#content/api.ts';
 import { fileBytes, sizeOf } from '#content/ipld/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '#content/ipld/folder-entries.ts';
 import { entryNodeOf } from '#content/ipld/objects/stored-object.ts';
 import { type Entry, loadEntry } from '#content/ipld/resolve-path.ts';
-import { collectBytes, sendBytes, startReading } from '../server/byte-range.ts';
+import { sendBytes, startReading } from '../server/byte-range.ts';
 import { isPlainName, linkTargetOf, tarOf, zipOf } from './archives.ts';
 import { encodingFor } from './compression.ts';
 import { dataTypeOf, needsSandbox } from './data-headers.ts';
-import { fileTypeOf, headBytes } from './file-type.ts';
+import { fileTypeOf } from './file-type.ts';
 import { formatTypes } from './formats.ts';
 import { folderPage } from './pages.ts';
 import {

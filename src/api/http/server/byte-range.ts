@@ -4,6 +4,7 @@ import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import { swept } from '#base/system/buffer-sweeper.ts';
+import { collectBytes } from '#base/system/byte-streams.ts';
 import { giveBack, isLent, lend, lentBytesMin } from '#base/system/lent-buffers.ts';
 import type { Span } from '#content/api.ts';
 import { contentRangeOf, multipartOf, spansOf } from './ranges.ts';
@@ -34,13 +35,6 @@ export async function startReading(source: AsyncIterable<Uint8Array>): Promise<R
   // A generator that never started does not run its `finally`.
   bytes.once('close', () => void iterator.return?.());
   return bytes;
-}
-
-/** All bytes of a short stream. */
-export async function collectBytes(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of source) chunks.push(chunk);
-  return Buffer.concat(chunks);
 }
 
 /** Begins to read a body, and returns the function that sends it once the headers are set. */

@@ -3,8 +3,9 @@
  * as 1. An integer that no double equals, a number out of range and invalid Unicode are refused,
  * with the field's name.
  */
+
 import type { FastifyInstance } from 'fastify';
-import { AgentError, errorText } from '#base/error.ts';
+import { AgentError, asAgentError, errorText } from '#base/error.ts';
 import { savedText } from '#base/system/saved-text.ts';
 import { nestingMax } from '#base/wire/cluster/command.ts';
 
@@ -130,9 +131,11 @@ export function takeJson(app: FastifyInstance): void {
         done(null, undefined);
         return;
       }
-      const text = savedText(body);
-      if (text === null) {
-        done(new AgentError('bad-request', 'body: it has bytes that are no UTF-8'));
+      let text: string;
+      try {
+        text = savedText(body, 'the body');
+      } catch (thrown) {
+        done(asAgentError(thrown));
         return;
       }
       if (isTooDeep(text)) {

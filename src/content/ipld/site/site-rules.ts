@@ -1,8 +1,9 @@
 /** Reads the `_redirects` and `_headers` of a site, for the gateway and for whoever publishes. */
+
 import { buffer } from 'node:stream/consumers';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '#base/error.ts';
-import { savedText } from '#base/system/saved-text.ts';
 import type { BlockLoader } from '../car-file.ts';
 import { fileBytes, sizeOf } from '../file-bytes.ts';
 import { createReadMemory } from '../read-memory.ts';
@@ -40,8 +41,7 @@ async function headOf(root: CID, name: string, load: BlockLoader): Promise<Buffe
 }
 
 function parsed<Rule>(name: string, bytes: Buffer, parse: (text: string) => RuleFile<Rule>) {
-  // A comment in another encoding does no harm.
-  const text = savedText(bytes) ?? bytes.toString().replace(/^\ufeff/, '');
+  const text = legacyHookDecode(bytes);
   const isCut = bytes.length > fileBytesMax;
   const wholeLines = Math.max(text.lastIndexOf('\n'), text.lastIndexOf('\r')) + 1;
   const { rules, problems } = parse(isCut ? text.slice(0, wholeLines) : text);

@@ -1,5 +1,6 @@
 /** Reads calendars (iCalendar) and contacts (vCard), whose lines are folded and escaped. */
-import { charsetOf, decodeAs, wideCharsetOf } from '../decode-text.ts';
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-browser.js';
+import { charsetNamed } from '#base/charset.ts';
 import { addLine, type TextSink } from '../text-sink.ts';
 
 const fold = /(?:\r\n?|\n)[ \t]/g;
@@ -17,18 +18,18 @@ function withoutFolds(text: string): string {
 
 /** A fold may be in the middle of a character, so it is removed before the bytes are decoded. */
 export const unfolded = (bytes: Uint8Array): Uint8Array =>
-  wideCharsetOf(bytes) === null
+  !getBOMEncoding(bytes)?.startsWith('utf-16')
     ? Buffer.from(withoutFolds(Buffer.from(bytes).toString('latin1')), 'latin1')
     : bytes;
 
 /** Phones export contacts in vCard 2.1, which has this encoding for anything but ASCII. */
 function fromQuotedPrintable(line: string): string {
-  const charset = charsetOf(/;CHARSET=([\w-]+)/i.exec(line)?.[1] ?? '') ?? 'utf-8';
+  const charset = charsetNamed(/;CHARSET=([\w-]+)/i.exec(line)?.[1] ?? '') ?? 'utf-8';
   const start = line.indexOf(':');
   const value = line
     .slice(start)
     .replace(/(?:=[\dA-F]{2})+/g, (run) =>
-      decodeAs(Buffer.from(run.replaceAll('=', ''), 'hex'), charset),
+      legacyHookDecode(Buffer.from(run.replaceAll('=', ''), 'hex'), charset),
     );
   return line.slice(0, start) + value;
 }

@@ -1,7 +1,8 @@
 /** Reads a mail or a mailbox: the main headers, the body and the attachments. */
+
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-browser.js';
 import PostalMime, { type Address } from 'postal-mime';
-import { decodeText } from '../decode-text.ts';
-import { emlxLength, mailboxSeparator } from '../media-type.ts';
+import { emlxLength, mailboxSeparator } from '#base/system/media-type.ts';
 import { addLine, createTextSink, type ReadAttachment, type TextSink } from '../text-sink.ts';
 import { readHtml } from './html.ts';
 
@@ -10,18 +11,22 @@ const addressText = (address: Address): string =>
     .filter(Boolean)
     .join(' ');
 
+const whiteSpace = Buffer.from(' \t\r\n');
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 const asLineFeed = (byte: number): number => (byte === carriageReturn ? lineFeed : byte);
 
-/** A mail that was saved by an editor, or names no charset, is decoded like other text. */
-function sourceOf(bytes: Uint8Array): Uint8Array | string {
-  const { text, charset } = decodeText(bytes, { detects: false });
-  if (charset.startsWith('utf') && !text.includes('\ufffd'))
-    return text.trimStart().replace(/\r(?!\n)/g, '\n');
-  // Elsewhere a lone CR may be a byte of an attachment that is not encoded.
-  const source = bytes.includes(lineFeed) ? bytes : bytes.map(asLineFeed);
-  return /charset\s*=/i.test(text) ? source : decodeText(source).text.trimStart();
+/** The parts of a mail declare their own charsets, unless an editor has saved it with a mark. */
+function sourceOf(saved: Uint8Array): Uint8Array {
+  const bytes = getBOMEncoding(saved) === null ? saved : Buffer.from(legacyHookDecode(saved));
+  const source = bytes.subarray(
+    Math.max(
+      0,
+      bytes.findIndex((byte) => !whiteSpace.includes(byte)),
+    ),
+  );
+  // Beside line feeds, a lone CR may be a byte of an attachment that is not encoded.
+  return source.includes(lineFeed) ? source : source.map(asLineFeed);
 }
 
 /** Apple Mail has a length before the mail, and a property list after it. */
@@ -51,7 +56,7 @@ export async function readMail(
   sink: TextSink,
   readAttachment: ReadAttachment,
 ): Promise<void> {
-  const mail = await PostalMime.parse(withoutEmlxFrame(Buffer.from(sourceOf(bytes))));
+  const mail = await PostalMime.parse(withoutEmlxFrame(sourceOf(bytes)));
   const { from, to = [], cc = [], bcc = [], replyTo = [], subject, date, text = '', html } = mail;
   const addresses = (list: readonly Address[]): string => list.map(addressText).join(', ');
   const headers = Object.entries({
@@ -65,7 +70,7 @@ export async function readMail(
   }).filter(([, value]) => value);
   // The file is named like a mail, but is none.
   if (headers.length === 0 && html === undefined && mail.attachments.length === 0)
-    return sink.add(decodeText(bytes).text);
+    return sink.add(legacyHookDecode(bytes));
   for (const [name, value] of headers) addLine(sink, `${name}: ${value}`);
   sink.separate('\n\n');
   if (html === undefined) sink.add(text);

@@ -1,6 +1,8 @@
 /** Reads the text of RTF, in the code page of each font, with its notes, headers and links. */
+
 import { isUtf8 } from 'node:buffer';
-import { charsetOf, decodeAs } from '../decode-text.ts';
+import { legacyHookDecode } from '@exodus/bytes/encoding-browser.js';
+import { charsetNamed } from '#base/charset.ts';
 import { createTextSink, type Separator, type TextSink, unreadable } from '../text-sink.ts';
 import { nameSetOf } from './markup.ts';
 
@@ -65,7 +67,7 @@ const namedCodePages: Readonly<Record<number, string>> = {
 };
 
 const charsetOfPage = (page: number): string =>
-  namedCodePages[page] ?? charsetOf(`windows-${page}`) ?? 'windows-1252';
+  namedCodePages[page] ?? charsetNamed(`windows-${page}`) ?? 'windows-1252';
 
 export function readRtf(bytes: Uint8Array, sink: TextSink): void {
   // A script may have put UTF-8 into a template, where only escapes belong.
@@ -105,7 +107,9 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
     if (undecoded === '') return;
     const page = fontPages.get(group.font ?? defaultFont) ?? defaultPage;
     const isAscii = !/[\x80-\xff]/.test(undecoded);
-    add(isAscii ? undecoded : decodeAs(Buffer.from(undecoded, 'latin1'), charsetOfPage(page)));
+    add(
+      isAscii ? undecoded : legacyHookDecode(Buffer.from(undecoded, 'latin1'), charsetOfPage(page)),
+    );
     undecoded = '';
   }
 

@@ -1,10 +1,11 @@
 /** Streams the parts of a zipped document, within a limit on what they unpack to in all. */
+
 import { posix } from 'node:path';
 import { unescape as decodePercents } from 'node:querystring';
 import { buffer } from 'node:stream/consumers';
 import { type Entry, fromBufferPromise } from 'yauzl';
+import { charsetOf } from '#base/charset.ts';
 import { AgentError } from '#base/error.ts';
-import { declaredCharset, wideCharsetOf } from '../decode-text.ts';
 import { unpackedBytesMax, zipEntriesMax } from '../limits.ts';
 import { unreadable } from '../text-sink.ts';
 import { type Attributes, createMarkupReader, type MarkupHandler } from './markup.ts';
@@ -55,7 +56,7 @@ export async function openZipParts(bytes: Uint8Array): Promise<ZipParts> {
     const reader = createMarkupReader(syntax, handler);
     let decoder: InstanceType<typeof TextDecoder> | null = null;
     for await (const chunk of chunksOf(name)) {
-      decoder ??= new TextDecoder(wideCharsetOf(chunk) ?? declaredCharset(chunk) ?? 'utf-8');
+      decoder ??= new TextDecoder(charsetOf(chunk, syntax));
       reader.write(decoder.decode(chunk, { stream: true }));
     }
     reader.end();

@@ -1,6 +1,6 @@
 /** Reads a document that is a ZIP file. Its parts decide what it is, not its name. */
 
-import { officeTypes } from '../media-type.ts';
+import { officeTypes } from '#base/system/media-type.ts';
 import { addCollapsed, type TextSink, unreadable } from '../text-sink.ts';
 import { htmlHandler } from './html.ts';
 import { type Output, readSlides, readTextPart, relationshipsOf } from './office.ts';

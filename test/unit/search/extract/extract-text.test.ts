@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { detectMediaType } from '#base/system/media-type.ts';
 import { extract } from '#search/extract/extract-text.ts';
-import { detectMediaType } from '#search/extract/media-type.ts';
 import { pdfOf } from '../pdf.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
@@ -64,8 +64,6 @@ test.each([
   ['UTF-8 with a mark', Buffer.from(`\ufeff${words}`)],
   ['UTF-16LE', Buffer.from(`\ufeff${words}`, 'utf16le')],
   ['UTF-16BE', Buffer.from(`\ufeff${words}`, 'utf16le').swap16()],
-  ['UTF-16 without a mark', Buffer.from(words, 'utf16le')],
-  ['Latin-1', Buffer.from(words, 'latin1')],
   ['decomposed accents', Buffer.from(words.normalize('NFD'))],
 ])('%s is decoded', async (_, bytes) => {
   expect(await read('notes', bytes)).toMatchObject({ type: 'text/plain', text: words });
@@ -110,17 +108,10 @@ test.each([
   expect((await read(name, content)).text).toBe(text);
 });
 
-const italian = 'Perché la città è così bella? Più caffè, però già lunedì.';
-
-test.each([
-  [
-    'windows-1250',
-    '5a61bff3b3e62067ea9c6cb9206a619ff12e204269757266207720a3f3645a69',
-    'Zażółć gęślą jaźń',
-  ],
-  ['koi8-r', 'f0d2c9d7c5d42c20cbc1cb20c4c5ccc13f', 'Привет, как дела'],
-  ['windows-1252', Buffer.from(italian, 'latin1').toString('hex'), italian],
-  ['windows-1252', '50726569733a203520a3', 'Preis: 5 £'],
-])('%s is detected', async (_, hex, text) => {
-  expect((await read('a.txt', Buffer.from(hex, 'hex'))).text).toContain(text);
+test('text without a declared charset is read as UTF-8, and says if it is not', async () => {
+  expect(await extract(Buffer.from('Preis: 5 £', 'latin1'), 'text/plain')).toMatchObject({
+    sections: ['Preis: 5 \ufffd'],
+    isPlain: false,
+    unread: expect.stringContaining('not UTF-8'),
+  });
 });

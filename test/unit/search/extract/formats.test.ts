@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { detectMediaType } from '#base/system/media-type.ts';
 import { extract } from '#search/extract/extract-text.ts';
-import { detectMediaType } from '#search/extract/media-type.ts';
 
 const folder = join(import.meta.dirname, '../../../fixtures/search/made-by-tools');
 const report = [

@@ -1,7 +1,7 @@
 /** Files with other files in them, and what is said about a part that is not read. */
 import { expect, test } from 'vitest';
+import { detectMediaType } from '#base/system/media-type.ts';
 import { extract } from '#search/extract/extract-text.ts';
-import { detectMediaType } from '#search/extract/media-type.ts';
 import { pdfOf, pdfWith, pdfWithPages } from '../pdf.ts';
 import { docx, relation, zipOf } from './zip.ts';
 

@@ -1,6 +1,8 @@
 /** `/v1/content` and `/ipfs` take a file's media type from the same table. */
+
 import { expect, test } from 'vitest';
-import { fileTypeOf, headBytes, mediaTypeOf } from '#api/http/gateway/file-type.ts';
+import { fileTypeOf, mediaTypeOf } from '#api/http/gateway/file-type.ts';
+import { headBytes } from '#base/system/media-type.ts';
 
 const unread = (): Promise<Uint8Array> => Promise.reject(new Error('the name should decide'));
 
