@@ -265,11 +265,15 @@ test('the simulator runs only pure code', () => {
   expect(wrong).toEqual([]);
 });
 
-test('no files import each other in a circle, outside consensus/', () => {
+/** The rules of consensus share one state, whose type names the part of each. */
+const withoutSharedTypes = (source: Source): Source =>
+  source.layer === consensus
+    ? { ...source, text: source.text.replace(/^import type [^;]*;/gm, '') }
+    : source;
+
+test('no files import each other in a circle', () => {
   const waiting = new Map(
-    sources
-      .filter(({ layer }) => layer !== consensus)
-      .map((source) => [source.path, targetsOf(source)]),
+    sources.map((source) => [source.path, targetsOf(withoutSharedTypes(source))]),
   );
   // Files that import nothing that is left, or that nothing imports, are in no circle.
   for (let size = 0; size !== waiting.size;) {

@@ -60,7 +60,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'the leader commits, applies and acknowledges what only it holds',
     edits: [
       {
-        file: 'cluster/consensus/leader.ts',
+        file: 'cluster/consensus/leader-commit.ts',
         find: 'peer === core.id ? core.log.durable : (lead.progress.get(peer)?.match ?? 0),\n  );\n  if (index <= core.commit',
         replace:
           'peer === core.id ? core.log.durable : core.log.durable,\n  );\n  if (index <= core.commit',

@@ -6,7 +6,12 @@
 import { assert } from '#base/assert.ts';
 import type { Prng } from '#base/prng.ts';
 import { type Message, protocolVersion } from '#base/wire/cluster/consensus-message.ts';
-import { beginLog, type Legacy, legacyOfBackup, legacyOfLog } from '#cluster/consensus/new-log.ts';
+import {
+  beginLog,
+  type InheritedState,
+  inheritedFromBackup,
+  inheritedFromLog,
+} from '#cluster/consensus/new-log.ts';
 import { foreignTerm } from './leadership-checks.ts';
 import type { NodeObserver, SimNode } from './sim-node-api.ts';
 import type { Snapshot } from './snapshots.ts';
@@ -42,18 +47,18 @@ export function goOnFrom(old: SimNode, node: SimNode, observer: NodeObserver): v
   node.catalog.apply(missing);
   if (missing.length > 0) observer.onApplied(node, missing);
   node.catalog.checkpoint();
-  begin(node, legacyOfLog(stored));
+  begin(node, inheritedFromLog(stored));
 }
 
 /** Fills the disk and the catalog of the first node of a new cluster. */
 export function beginFrom({ meta, dump }: Snapshot, node: SimNode): void {
   node.catalog.install(dump);
-  begin(node, legacyOfBackup(meta, node.certificate));
+  begin(node, inheritedFromBackup(meta, node.certificate));
 }
 
 /** A log of its own in which nobody else votes yet. */
-function begin(node: SimNode, legacy: Legacy): void {
+function begin(node: SimNode, inherited: InheritedState): void {
   const { clusterId, epoch, certificate: voter } = node;
-  const { meta, hardState, first } = beginLog(legacy, { clusterId, epoch, voter });
+  const { meta, hardState, first } = beginLog(inherited, { clusterId, epoch, voter });
   node.disk.preset({ hardState, snapshot: meta, entries: [first] });
 }

@@ -18,13 +18,14 @@ import {
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import type { ConfigurationChange, Refusal } from './api.ts';
 import { departedAfter, whyGone, withoutDeparture } from './departures.ts';
-import { refreshState } from './follower.ts';
 import { settleOrigin } from './forward.ts';
-import { advanceAsLeader, appendAsLeader, heartbeatTo } from './leader.ts';
+import { heartbeatTo, isGrowing, tolerantVoters } from './heartbeats.ts';
+import { commitAsLeader } from './leader-commit.ts';
 import type { LeaderState, Origin } from './leader-state.ts';
 import { isMember, reached } from './quorum.ts';
-import { chooseDirect, progressOf } from './replicate.ts';
+import { appendAsLeader, chooseDirect, progressOf } from './replicate.ts';
 import type { RaftState } from './state.ts';
+import { refreshState } from './state-changes.ts';
 import { isVoteless } from './voter-liveness.ts';
 import { eligibleOf, nextVoters, type VoterInput, votersWithout } from './voters.ts';
 
@@ -65,8 +66,13 @@ function busy(core: RaftState, lead: LeaderState): boolean {
   return !lead.committedOwn || index > core.commit || configuration.outgoing !== null;
 }
 
-/** Called when the commit index moves: leaves a joint configuration and starts the next change. */
-export function onOwnCommit(core: RaftState, lead: LeaderState): void {
+/** Commits what it can, and goes on with the changes that have waited for that. */
+export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
+  if (commitAsLeader(core, lead)) onOwnCommit(core, lead);
+}
+
+/** Leaves a joint configuration, and starts the next change. */
+function onOwnCommit(core: RaftState, lead: LeaderState): void {
   const { index, configuration } = core.log.configured;
   if (lead.committedOwn && configuration.outgoing !== null && index <= core.commit) {
     const leaving = configuration.leaving ?? [];
@@ -117,15 +123,6 @@ export function driveChanges(core: RaftState, lead: LeaderState): void {
   }
   applyVoterRule(core, lead, 1);
 }
-
-/** A cluster with fewer voters tolerates no loss, so it is in a hurry to get more. */
-const tolerantVoters = 3;
-
-const isGrowing = ({ log }: RaftState): boolean => log.configuration.voters.length < tolerantVoters;
-
-/** A new standby counts as not dialable until its answer to a heartbeat says otherwise. */
-export const isAwaited = (core: RaftState, lead: LeaderState, peer: PeerId): boolean =>
-  isGrowing(core) && lead.progress.get(peer)?.cannotLead === 'not-dialable';
 
 /** Called for each answer. Promotes the standbys at once if they are enough to end the hurry. */
 export function promoteEarly(core: RaftState, lead: LeaderState, from: PeerId): void {

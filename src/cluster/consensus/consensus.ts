@@ -15,29 +15,21 @@ import type { Entry } from '#base/wire/cluster/entry.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import { saveHardState } from './advance-vote.ts';
 import type { ActingRight, Consensus, ConsensusOptions, Event, Ready, Status } from './api.ts';
-import { becomeFollower, onOwnVoteDurable, onVoteReply, startVote } from './election.ts';
+import { createChallenge, noteOpening } from './challenge.ts';
+import { advanceAsLeader } from './conf-change.ts';
+import { onOwnVoteDurable, onVoteReply, startVote } from './election.ts';
 import { electionWakeMs, tickElection } from './election-timer.ts';
 import { onOrder } from './fence.ts';
 import { answerAsked, onFetch, releaseParked } from './fetches.ts';
-import { onAppend, onHeartbeat, refreshState } from './follower.ts';
+import { onAppend, onHeartbeat } from './follower.ts';
 import {
   createPendingProposals,
   flushProposals,
-  onLeaderKnown,
   onProposeReply,
-  propose,
   tickProposals,
 } from './forward.ts';
 import { staleMs } from './freshness.ts';
-import {
-  advanceAsLeader,
-  greetSoon,
-  noteRestart,
-  onAppendReply,
-  onHeartbeatReply,
-  stepDown,
-  tickLeader,
-} from './leader.ts';
+import { greetSoon, noteRestart, onAppendReply, onHeartbeatReply, tickLeader } from './leader.ts';
 import { unfitReason } from './leader-fitness.ts';
 import { regularDueMs } from './leader-state.ts';
 import {
@@ -53,7 +45,7 @@ import { noteApart, onLinkChange } from './links.ts';
 import { noteHas } from './log-retention.ts';
 import { exceedsRights, isImpossible, termOf } from './message-validation.ts';
 import type { Progress } from './progress.ts';
-import { onApplied, onPropose } from './proposals.ts';
+import { onApplied, onLeaderKnown, onPropose, propose, resumeProposals } from './proposals.ts';
 import {
   createPendingReads,
   flushReads,
@@ -81,16 +73,16 @@ import {
   resetElectionTimer,
   send,
 } from './state.ts';
+import { becomeFollower, refreshState, stepDown } from './state-changes.ts';
 import {
   challengeWakeMs,
-  createChallenge,
   driveChallenge,
-  noteOpening,
   onTakeover,
   onTakeoverReply,
+  onTimeoutNow,
 } from './takeover.ts';
 import { validateTiming } from './timing.ts';
-import { encodeTransfer, onTimeoutNow, transferWakeMs } from './transfer.ts';
+import { encodeTransfer, transferWakeMs } from './transfer.ts';
 import { answerEarly, onPreVote, onVote } from './voting.ts';
 
 /** Maximum number of entries passed to the catalog and not yet applied. */
@@ -115,6 +107,7 @@ export function createConsensus(options: ConsensusOptions): Consensus {
     step(now, event) {
       core.now = now;
       dispatch(core, event);
+      resumeProposals(core);
       noteActing(core);
       noteDegraded(core);
     },

@@ -6,7 +6,7 @@
 import type { Ms } from '#base/brand.ts';
 import type { StateReason } from '#base/wording/election-text.ts';
 import { rankTimeoutOf, vetoWakeMs } from './ballot.ts';
-import { setState, startPreVote, tally } from './election.ts';
+import { startPreVote, tally } from './election.ts';
 import { onLeaderLost } from './forward.ts';
 import { campaignDelayReason } from './leader-fitness.ts';
 import { goneAtMs } from './links.ts';
@@ -19,6 +19,7 @@ import {
   rankPositionOf,
   resetElectionTimer,
 } from './state.ts';
+import { setState } from './state-changes.ts';
 
 const never = Number.POSITIVE_INFINITY;
 

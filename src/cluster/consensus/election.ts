@@ -6,8 +6,7 @@
  * otherwise it waits for the timeout.
  */
 
-import { assert } from '#base/assert.ts';
-import type { Ms, PeerId, Term } from '#base/brand.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '#base/wire/cluster/consensus-message.ts';
 import type { StateReason } from '#base/wording/election-text.ts';
 import {
@@ -17,7 +16,6 @@ import {
   nextTerm,
   termOfTransfer,
 } from './advance-vote.ts';
-import type { NodeState } from './api.ts';
 import {
   type Campaign,
   count,
@@ -26,10 +24,11 @@ import {
   rankTimeoutOf,
   reportBallot,
 } from './ballot.ts';
+import { onConsentedPreVoteWon } from './challenge.ts';
 import { onLeaderLost } from './forward.ts';
-import { becomeLeader, releaseLeaderState } from './leader.ts';
+import { becomeLeader } from './leader.ts';
 import { isGone } from './links.ts';
-import { isVoter, votersOf } from './quorum.ts';
+import { votersOf } from './quorum.ts';
 import {
   cannotLead,
   header,
@@ -41,61 +40,11 @@ import {
   send,
   votePauseMs,
 } from './state.ts';
+import { becomeFollower, endCampaign, setState } from './state-changes.ts';
 import { askSuffix } from './suffix.ts';
-import { onConsentedPreVoteWon } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
 
-const never = Number.POSITIVE_INFINITY;
-
-export function setState(
-  core: RaftState,
-  state: NodeState,
-  leader: PeerId | null,
-  reason: StateReason,
-): void {
-  if (core.state === state && core.leader === leader) return;
-  if (core.leader && !leader) {
-    core.election.lostAtMs = core.now.monoMs;
-    if (core.leader !== core.id) core.election.lostLeader = core.leader;
-  }
-  if (leader) {
-    core.election.lostLeader = null;
-    core.election.attempts = 0;
-  }
-  core.state = state;
-  core.leader = leader;
-  core.out.facts.push({ type: 'state-changed', state, term: core.hard.term, leader, reason });
-}
-
-/** Follows `leader` (null if unknown) in `term`. A higher term is persisted. */
-export function becomeFollower(
-  core: RaftState,
-  term: Term,
-  leader: PeerId | null,
-  reason: StateReason,
-): void {
-  assert(term >= core.hard.term, 'a node never follows an earlier term');
-  const newTerm = term > core.hard.term;
-  if (core.lead) releaseLeaderState(core);
-  if (newTerm) enterTerm(core, term, { vote: null, settled: leader !== null });
-  if (newTerm || leader !== core.leader) {
-    endCampaign(core, false);
-    // Whatever is committed is in the log of every later leader.
-    core.matched = core.commit;
-    core.election.suffix = null;
-    core.learner.direct = null;
-  }
-  const state = isVoter(core.log.configuration, core.id) ? 'follower' : 'learner';
-  setState(core, state, leader, reason);
-  resetElectionTimer(core);
-}
-
-export function endCampaign(core: RaftState, won: boolean): void {
-  const { campaign } = core.election;
-  if (!campaign) return;
-  core.election.campaign = null;
-  reportBallot(core, campaign, won);
-}
+export const never = Number.POSITIVE_INFINITY;
 
 /** This node's promises bind its own vote, as they bind any voter's. */
 function isBoundItself(core: RaftState, release: Release | null): boolean {

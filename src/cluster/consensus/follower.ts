@@ -12,15 +12,22 @@ import type { Append, Heartbeat } from '#base/wire/cluster/consensus-message.ts'
 import { chained, type Entry } from '#base/wire/cluster/entry.ts';
 import { fromCbor } from '#base/wire/encoding/decode-checked.ts';
 import { saveHardState } from './advance-vote.ts';
+import { noteLeader } from './challenge.ts';
 import { onConfigurationChanged } from './conf-change.ts';
-import { becomeFollower, endCampaign, setState } from './election.ts';
-import { onLeaderKnown } from './forward.ts';
 import { clockOf, dateHeartbeat, noteCommit } from './freshness.ts';
 import { unfitReason } from './leader-fitness.ts';
-import { isVoter } from './quorum.ts';
+import { onLeaderKnown } from './proposals.ts';
 import { stalledMs } from './resignation.ts';
-import { cannotLead, declareCorrupt, header, type RaftState, resetElectionTimer } from './state.ts';
-import { noteLeader, onInvited } from './takeover.ts';
+import {
+  advanceCommit,
+  cannotLead,
+  declareCorrupt,
+  header,
+  type RaftState,
+  resetElectionTimer,
+} from './state.ts';
+import { becomeFollower } from './state-changes.ts';
+import { onInvited } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
 
 /** Rounds start at 1, so a reply with this round promises nothing. */
@@ -86,14 +93,6 @@ function replyToHeartbeat(core: RaftState, to: PeerId, round: number): void {
     stalled: stalledMs(core) > core.options.timing.electionMsMin,
     clockMs: clockOf(core.now),
   });
-}
-
-export function advanceCommit(core: RaftState, index: LogIndex): void {
-  if (index <= core.commit) return;
-  assert(index <= core.log.lastIndex, 'the commit index lies within the log');
-  core.commit = index;
-  // What is committed is in the log of every later leader.
-  core.matched = Math.max(core.matched, index);
 }
 
 /**
@@ -258,14 +257,4 @@ function addEntries(
   }
   if (log.configured !== before) onConfigurationChanged(core);
   return 'ok';
-}
-
-/** Voter or learner: which one this node is follows from the configuration in force. */
-export function refreshState(core: RaftState): void {
-  if (core.state !== 'follower' && core.state !== 'learner' && core.state !== 'candidate') return;
-  const voter = isVoter(core.log.configuration, core.id);
-  if (!voter && core.state === 'candidate') endCampaign(core, false);
-  if (core.state === 'candidate' && voter) return;
-  if (!voter && core.state !== 'learner') resetElectionTimer(core);
-  setState(core, voter ? 'follower' : 'learner', core.leader, 'configuration');
 }

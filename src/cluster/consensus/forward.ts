@@ -9,12 +9,11 @@ import type { Prng } from '#base/prng.ts';
 import type { Propose, ProposeReply } from '#base/wire/cluster/consensus-message.ts';
 import type { Outcome, Refusal } from './api.ts';
 import type { Origin } from './leader-state.ts';
-import { takeProposal } from './proposals.ts';
 import { header, type RaftState, send } from './state.ts';
 
 export type ProposalKind = 'command' | 'reconfigure' | 'transfer';
 
-interface Pending {
+export interface Pending {
   readonly id: number;
   readonly ref: number;
   readonly kind: ProposalKind;
@@ -38,6 +37,8 @@ export interface PendingProposals {
   unsent: number[];
   nextDeadlineMs: Ms;
   resendAtMs: Ms;
+  /** A transfer was aborted in this step, so the proposals that it held back go on. */
+  isResumed: boolean;
 }
 
 /** Proposals of this node that wait for their outcome, and their bytes. */
@@ -61,58 +62,21 @@ export function createPendingProposals(prng: Prng): PendingProposals {
     unsent: [],
     nextDeadlineMs: never,
     resendAtMs: never,
+    isResumed: false,
   };
 }
 
-export interface Proposal {
-  readonly ref: number;
-  readonly kind: ProposalKind;
-  readonly data: Uint8Array;
-  readonly deadlineMs: Ms;
-}
-
-export function propose(core: RaftState, proposal: Proposal): void {
-  const { pendingProposals } = core;
-  if (pendingProposals.pending.size >= proposalsMax || pendingProposals.bytes >= proposalBytesMax) {
-    const detail = `${pendingProposals.pending.size} proposals are pending on this node`;
-    answer(core, proposal.ref, { type: 'refused', code: 'overloaded', detail });
-    return;
-  }
-  const id = pendingProposals.nextId;
-  pendingProposals.nextId += 1;
-  pendingProposals.bytes += proposal.data.length;
-  pendingProposals.nextDeadlineMs = Math.min(pendingProposals.nextDeadlineMs, proposal.deadlineMs);
-  const pending = { ...proposal, id, attempts: 0, sentMs: 0, givenTo: null, givenTerm: 0 };
-  pendingProposals.pending.set(id, pending);
-  dispatch(core, pending);
-}
-
-function answer(core: RaftState, ref: number, outcome: Outcome): void {
+export function answer(core: RaftState, ref: number, outcome: Outcome): void {
   core.out.outcomes.push({ ref, outcome });
 }
 
-function dispatch(core: RaftState, pending: Pending): void {
-  const { leader } = core;
-  if (!leader) return;
-  // Resending a transfer request would transfer leadership twice.
-  if (pending.kind === 'transfer' && pending.attempts > 0) return;
-  if (leader === core.id && pending.givenTo === leader && pending.givenTerm === core.hard.term)
-    return;
-  if (leader !== core.id) {
-    core.pendingProposals.unsent.push(pending.id);
-    return;
-  }
-  const before = pending.attempts;
-  pending.givenTo = leader;
-  pending.givenTerm = core.hard.term;
-  const refused = takeProposal(core, { from: null, id: pending.id }, pending);
-  if (refused === 'later') pending.givenTo = null;
-  else if (refused) settleRefused(core, pending, refused.code, refused.detail);
-  else pending.attempts = before + 1;
-}
-
 /** A refusal means "no effect" only if no earlier attempt can have taken effect. */
-function settleRefused(core: RaftState, pending: Pending, code: Refusal, detail: string): void {
+export function settleRefused(
+  core: RaftState,
+  pending: Pending,
+  code: Refusal,
+  detail: string,
+): void {
   if (pending.attempts > 0) settle(core, pending, { type: 'unknown' });
   else settle(core, pending, { type: 'refused', code, detail });
 }
@@ -171,15 +135,6 @@ function flushAnswers(core: RaftState): void {
         answers: list.slice(i, i + itemsPerMessage),
       });
   answers.clear();
-}
-
-/** Called when a leader becomes known, this node included, and when the link to it returns. */
-export function onLeaderKnown(core: RaftState): void {
-  core.pendingProposals.unsent = [];
-  for (const pending of [...core.pendingProposals.pending.values()]) dispatch(core, pending);
-  for (const read of core.pendingReads.pending.values())
-    if (read.index === null && read.sentTo !== core.leader) read.sentTo = null;
-  core.pendingReads.dirty = true;
 }
 
 export function onLeaderLost(core: RaftState): void {

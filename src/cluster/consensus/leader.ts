@@ -1,21 +1,17 @@
 /**
- * The leader's logic: taking office, heartbeat rounds and their replies, the commit index, and
- * stepping down. A leader counts replicas only for entries of its own term, and counts itself only
- * for durable entries. It steps down when no majority answers for an election timeout.
+ * The leader's logic: taking office, the replies to its heartbeats and appends, and its periodic
+ * work. It steps down when no majority answers for an election timeout.
  */
 
 import { assert } from '#base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { AppendReply, HeartbeatReply } from '#base/wire/cluster/consensus-message.ts';
 import { encode as encodeCbor } from '#base/wire/encoding/cbor.ts';
-import type { StateReason } from '#base/wording/election-text.ts';
 import type { Campaign } from './ballot.ts';
-import { driveChanges, isAwaited, onOwnCommit, promoteEarly } from './conf-change.ts';
-import { becomeFollower, setState } from './election.ts';
-import { advanceCommit } from './follower.ts';
-import { abandonOwn, onLeaderKnown } from './forward.ts';
-import { commitAtFor, wholeAt } from './freshness.ts';
+import { cooldownAtStart } from './challenge.ts';
+import { advanceAsLeader, driveChanges, promoteEarly } from './conf-change.ts';
 import { nextTurn } from './heartbeat-turns.ts';
+import { beat } from './heartbeats.ts';
 import { type LeaderState, Rounds, regularDueMs } from './leader-state.ts';
 import {
   firstProgress,
@@ -27,26 +23,16 @@ import {
   takeBack,
   toProbe,
 } from './progress.ts';
+import { onLeaderKnown } from './proposals.ts';
 import { isVoter, reached } from './quorum.ts';
-import { abandonOwnReads, parts, resolveReads } from './read-index.ts';
-import {
-  checkForLoss,
-  chooseDirect,
-  noteAppended,
-  noteCommitted,
-  progressOf,
-} from './replicate.ts';
+import { resolveReads } from './read-index.ts';
+import { appendAsLeader, checkForLoss, chooseDirect, progressOf } from './replicate.ts';
 import { maybeResign, stalledMs } from './resignation.ts';
-import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
-import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
+import { cannotLead, type RaftState } from './state.ts';
+import { setState, stepDown } from './state-changes.ts';
 import { electionMsMin, pauseMsMin } from './timing.ts';
 import { driveTransfer, resignStalled } from './transfer.ts';
 import { isVoteless } from './voter-liveness.ts';
-
-/** A member that only pulls gets a heartbeat at most once in this many rounds. */
-const greetingHeartbeats = 10;
-/** A standby counts for no majority. After its first round, it gets one round in this many. */
-const standbyHeartbeats = 3;
 
 /** Makes the winner of a real vote the leader. It acts once its voters' promises have expired. */
 export function becomeLeader(core: RaftState, campaign: Campaign): void {
@@ -113,42 +99,6 @@ export function becomeLeader(core: RaftState, campaign: Campaign): void {
   onLeaderKnown(core);
 }
 
-export function appendAsLeader(
-  core: RaftState,
-  lead: LeaderState,
-  kind: 'empty' | 'config' | 'command',
-  data: Uint8Array,
-): LogIndex {
-  assert(!lead.leaseDropped, 'a log that was handed over grows no more');
-  const entry = core.log.append(core.hard.term, kind, data);
-  core.out.append(entry);
-  noteAppended(core, lead, entry);
-  lead.uncommittedBytes += data.length + 64;
-  lead.dirty = true;
-  return entry.index;
-}
-
-/**
- * Sends one heartbeat round to voters and direct standbys, and to one other member in rotation.
- * Those members pull, and learn the leader from fetch replies, so a rare heartbeat is enough.
- */
-export function beat(core: RaftState, lead: LeaderState, spared: readonly PeerId[] = []): void {
-  lead.round += 1;
-  lead.rounds.note(lead.round, core.now);
-  lead.heartbeatDueMs = core.now.monoMs + core.options.timing.heartbeatMs;
-  const standbysToo = lead.round % standbyHeartbeats === 1;
-  for (const peer of lead.direct) {
-    if (spared.includes(peer)) continue;
-    const isDue = standbysToo || isVoter(core.log.configuration, peer);
-    if (isDue || isAwaited(core, lead, peer)) heartbeatTo(core, lead, peer, true);
-  }
-  const others = core.log.configuration.members.filter(
-    ({ peerId }) => peerId !== core.id && !lead.direct.includes(peerId),
-  );
-  const greeted = others[lead.round % Math.max(others.length, greetingHeartbeats)];
-  if (greeted) heartbeatTo(core, lead, greeted.peerId, false);
-}
-
 /** The peer may have restarted: it is no longer steady, and must prepare for a transfer again. */
 export function noteRestart(lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
@@ -169,25 +119,6 @@ export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): voi
   const lastMs = lead.heartbeatDueMs - core.options.timing.heartbeatMs;
   const soonMs = Math.max(core.now.monoMs, lastMs + pauseMsMin);
   lead.heartbeatDueMs = Math.min(lead.heartbeatDueMs, soonMs);
-}
-
-export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, direct: boolean): void {
-  const { transfer } = lead;
-  const progress = lead.progress.get(to);
-  if (progress) progress.sentRound = lead.round;
-  send(core, to, {
-    type: 'heartbeat',
-    ...header(core),
-    round: lead.round,
-    leaseMs: core.options.timing.leaseMs,
-    commit: core.commit,
-    direct,
-    serving: lead.committedOwn,
-    rttMs: progress?.rttMs ?? null,
-    rank: rankOfPeer(core, core.id),
-    commitAtMs: commitAtFor(core, progress),
-    ...(transfer?.to === to && !transfer.prepared ? { prepare: true } : {}),
-  });
 }
 
 export function onHeartbeatReply(core: RaftState, from: PeerId, message: HeartbeatReply): void {
@@ -272,28 +203,6 @@ function acknowledge(
   }
 }
 
-/** Commits what a majority (of each half) holds durably, if it is of this term. */
-export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
-  const index = reached(core.log.configuration, (peer) =>
-    peer === core.id ? core.log.durable : (lead.progress.get(peer)?.match ?? 0),
-  );
-  if (index <= core.commit || core.log.termAt(index) !== core.hard.term) return;
-  for (let i = core.commit + 1; i <= index; i += 1) {
-    const size = (core.log.get(i)?.data.length ?? 0) + 64;
-    if (i >= lead.termStart) lead.uncommittedBytes -= size;
-  }
-  assert(index >= lead.termStart, 'a leader counts replicas only for its own entries');
-  advanceCommit(core, index);
-  lead.dirty = true;
-  noteCommitted(core, lead);
-  if (!lead.committedOwn) {
-    lead.committedOwn = true;
-    core.election.mayVeto = true;
-    beat(core, lead);
-  }
-  onOwnCommit(core, lead);
-}
-
 /** Samples the commit index. Of samples older than an election timeout, it keeps the newest. */
 function noteCommitAt(core: RaftState, lead: LeaderState): void {
   const nowMs = core.now.monoMs;
@@ -344,35 +253,4 @@ export function tickLeader(core: RaftState): void {
   if (stalledMs(core) >= timeout || isVoteless(cannotLead(core))) resignStalled(core, lead);
   maybeResign(core, lead);
   driveTransfer(core, lead);
-}
-
-/** Steps down without a successor. The lease is dropped before anything else happens. */
-export function stepDown(core: RaftState, reason: StateReason): void {
-  if (core.lead) core.lead.leaseDropped = true;
-  becomeFollower(core, core.hard.term, null, reason);
-}
-
-/**
- * Discards the leader state; the caller changes the node's state. Pending proposals and reads go
- * back to their origin, to be sent to the next leader. Their entries stay in the log and may still
- * commit, so no proposal is reported as failed.
- */
-export function releaseLeaderState(core: RaftState): void {
-  const { lead } = core;
-  if (!lead) return;
-  core.learner.wholeAt = wholeAt(core, core.now);
-  core.lead = null;
-  noteLeadershipEnded(core, lead);
-  const reads = new Map<string, number[]>();
-  for (const { origin } of lead.reads) {
-    if (origin.from === null) continue;
-    const ids = reads.get(origin.from);
-    if (ids) ids.push(origin.id);
-    else reads.set(origin.from, [origin.id]);
-  }
-  for (const [to, all] of reads)
-    for (const ids of parts(all))
-      send(core, to, { type: 'read-reply', ...header(core), ids, index: null });
-  abandonOwn(core);
-  abandonOwnReads(core);
 }

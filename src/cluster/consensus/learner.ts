@@ -6,16 +6,17 @@
 import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Now } from '#base/clock.ts';
 import type { FetchReply } from '#base/wire/cluster/consensus-message.ts';
-import { becomeFollower } from './election.ts';
+import { noteLeader } from './challenge.ts';
 import { type Asked, type Parked, parkHeartbeats, releaseParked } from './fetches.ts';
-import { acceptEntries, advanceCommit } from './follower.ts';
-import { onLeaderKnown, onLeaderLost } from './forward.ts';
+import { acceptEntries } from './follower.ts';
+import { onLeaderLost } from './forward.ts';
 import { noteCommit } from './freshness.ts';
 import { createTermJumpLimit, type TermJumpLimit } from './message-validation.ts';
+import { onLeaderKnown } from './proposals.ts';
 import { isMember } from './quorum.ts';
-import { header, type RaftState, resetElectionTimer, send } from './state.ts';
-import { onSuffix } from './suffix.ts';
-import { noteLeader } from './takeover.ts';
+import { advanceCommit, header, type RaftState, resetElectionTimer, send } from './state.ts';
+import { becomeFollower } from './state-changes.ts';
+import { onSuffix } from './suffix-reply.ts';
 
 export interface LearnerState {
   /** Whether the leader pushes entries to this node; null before the leader has been heard. */

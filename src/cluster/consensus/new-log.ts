@@ -17,7 +17,7 @@ import type { HardState, Restored, SnapshotMeta } from './api.ts';
 type LogOrigin = Pick<SnapshotMeta, 'index' | 'term' | 'hash'>;
 
 /** The state that the new log inherits from the old one. */
-export interface Legacy {
+export interface InheritedState {
   /** The position in the old log of the state that the new log starts from. */
   readonly after: LogOrigin;
   /** The members and other inherited settings; only the first node votes. */
@@ -29,7 +29,9 @@ export interface Legacy {
 }
 
 /** All members stay: they keep their names and allocations, and can join the new epoch. */
-export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardState'>): Legacy {
+export function inheritedFromLog(
+  old: Pick<Restored, 'entries' | 'snapshot' | 'hardState'>,
+): InheritedState {
   const { entries, snapshot, hardState } = old;
   const { index, term, hash }: LogOrigin = entries.at(-1) ??
     snapshot ?? { index: 0, term: 0, hash: chainStart };
@@ -43,7 +45,7 @@ export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardSt
 }
 
 /** No member of the old cluster belongs to the new one. */
-export const legacyOfBackup = (after: LogOrigin, first: Certificate): Legacy => ({
+export const inheritedFromBackup = (after: LogOrigin, first: Certificate): InheritedState => ({
   after,
   termMin: 0,
   leaseMsLongest: 0,
@@ -57,7 +59,7 @@ export interface NewLog {
 }
 
 export function beginLog(
-  { after, configuration: known, termMin, leaseMsLongest }: Legacy,
+  { after, configuration: known, termMin, leaseMsLongest }: InheritedState,
   of: { readonly clusterId: ClusterId; readonly epoch: EpochId; readonly voter: Certificate },
 ): NewLog {
   const { clusterId, epoch } = of;

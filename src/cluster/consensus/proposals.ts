@@ -1,17 +1,25 @@
 /**
- * Handles proposals on the leader. A proposal is either appended to the log, or refused with a
- * reason and without any effect. The reply is sent after the leader has applied the entry, and
- * carries the result.
+ * Takes proposals to the leader, and handles them there. A proposal is either appended to the log,
+ * or refused with a reason and without any effect. The reply is sent after the leader has applied
+ * the entry, and carries the result.
  */
-import type { PeerId } from '#base/brand.ts';
+import type { Ms, PeerId } from '#base/brand.ts';
 import type { Propose } from '#base/wire/cluster/consensus-message.ts';
 import { entryBytesMax } from '#base/wire/cluster/entry.ts';
 import type { Event, Refusal } from './api.ts';
 import { queueChange } from './conf-change.ts';
-import { type ProposalKind, settleOrigin } from './forward.ts';
-import { appendAsLeader } from './leader.ts';
+import {
+  answer,
+  type Pending,
+  type ProposalKind,
+  proposalBytesMax,
+  proposalsMax,
+  settleOrigin,
+  settleRefused,
+} from './forward.ts';
 import { unappliedMax } from './leader-fitness.ts';
 import type { LeaderState, Origin } from './leader-state.ts';
+import { appendAsLeader } from './replicate.ts';
 import { header, type RaftState, send } from './state.ts';
 import { askTransfer } from './transfer.ts';
 
@@ -94,5 +102,64 @@ export function onApplied(core: RaftState, event: Extract<Event, { type: 'applie
     lead.waiting.delete(index);
     for (const origin of origins)
       settleOrigin(core, origin, { type: 'applied', index, term: core.hard.term, result });
+  }
+}
+
+export interface Proposal {
+  readonly ref: number;
+  readonly kind: ProposalKind;
+  readonly data: Uint8Array;
+  readonly deadlineMs: Ms;
+}
+
+export function propose(core: RaftState, proposal: Proposal): void {
+  const { pendingProposals } = core;
+  if (pendingProposals.pending.size >= proposalsMax || pendingProposals.bytes >= proposalBytesMax) {
+    const detail = `${pendingProposals.pending.size} proposals are pending on this node`;
+    answer(core, proposal.ref, { type: 'refused', code: 'overloaded', detail });
+    return;
+  }
+  const id = pendingProposals.nextId;
+  pendingProposals.nextId += 1;
+  pendingProposals.bytes += proposal.data.length;
+  pendingProposals.nextDeadlineMs = Math.min(pendingProposals.nextDeadlineMs, proposal.deadlineMs);
+  const pending = { ...proposal, id, attempts: 0, sentMs: 0, givenTo: null, givenTerm: 0 };
+  pendingProposals.pending.set(id, pending);
+  dispatch(core, pending);
+}
+
+function dispatch(core: RaftState, pending: Pending): void {
+  const { leader } = core;
+  if (!leader) return;
+  // Resending a transfer request would transfer leadership twice.
+  if (pending.kind === 'transfer' && pending.attempts > 0) return;
+  if (leader === core.id && pending.givenTo === leader && pending.givenTerm === core.hard.term)
+    return;
+  if (leader !== core.id) {
+    core.pendingProposals.unsent.push(pending.id);
+    return;
+  }
+  const before = pending.attempts;
+  pending.givenTo = leader;
+  pending.givenTerm = core.hard.term;
+  const refused = takeProposal(core, { from: null, id: pending.id }, pending);
+  if (refused === 'later') pending.givenTo = null;
+  else if (refused) settleRefused(core, pending, refused.code, refused.detail);
+  else pending.attempts = before + 1;
+}
+
+/** Called when a leader becomes known, this node included, and when the link to it returns. */
+export function onLeaderKnown(core: RaftState): void {
+  core.pendingProposals.unsent = [];
+  for (const pending of [...core.pendingProposals.pending.values()]) dispatch(core, pending);
+  for (const read of core.pendingReads.pending.values())
+    if (read.index === null && read.sentTo !== core.leader) read.sentTo = null;
+  core.pendingReads.dirty = true;
+}
+
+export function resumeProposals(core: RaftState): void {
+  while (core.pendingProposals.isResumed) {
+    core.pendingProposals.isResumed = false;
+    onLeaderKnown(core);
   }
 }

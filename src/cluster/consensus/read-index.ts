@@ -8,7 +8,7 @@ import { assert } from '#base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Prng } from '#base/prng.ts';
 import type { Read, ReadReply } from '#base/wire/cluster/consensus-message.ts';
-import { beat } from './leader.ts';
+import { beat } from './heartbeats.ts';
 import type { LeaderState, Origin } from './leader-state.ts';
 import { quorumRound } from './lease.ts';
 import { header, type RaftState, send } from './state.ts';

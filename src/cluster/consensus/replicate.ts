@@ -3,7 +3,7 @@
  * other members pull (learner.ts), so the leader's work grows only with the number of voters.
  */
 
-import { present } from '#base/assert.ts';
+import { assert, present } from '#base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Append } from '#base/wire/cluster/consensus-message.ts';
 import type { Entry } from '#base/wire/cluster/entry.ts';
@@ -243,4 +243,19 @@ export function checkForLoss(
   if (!isOverdue(core, progress, Math.max(oldest.sentMs, progress.checkedMs))) return;
   progress.checkedMs = core.now.monoMs;
   if (progress.next > core.log.base.index) sendAppend(core, progress, [], []);
+}
+
+export function appendAsLeader(
+  core: RaftState,
+  lead: LeaderState,
+  kind: 'empty' | 'config' | 'command',
+  data: Uint8Array,
+): LogIndex {
+  assert(!lead.leaseDropped, 'a log that was handed over grows no more');
+  const entry = core.log.append(core.hard.term, kind, data);
+  core.out.append(entry);
+  noteAppended(core, lead, entry);
+  lead.uncommittedBytes += data.length + 64;
+  lead.dirty = true;
+  return entry.index;
 }

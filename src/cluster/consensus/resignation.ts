@@ -17,12 +17,6 @@ import { bestTarget, startTransfer } from './transfer.ts';
 /** Election timeouts without a leader after which an unfit node campaigns too. */
 const lastResortTimeouts = 2;
 
-/** How long a node that resigned does not lead, unless its transfer fails. */
-export function resignationPauseMs(core: RaftState): Ms {
-  const { holdMs, electionMsMax } = core.options.timing;
-  return Math.max(holdMs, 4 * electionMsMax);
-}
-
 /** Whether this node, being unfit, still lets others campaign first. */
 export function waitsForBetter(core: RaftState): boolean {
   const { lostAtMs } = core.election;

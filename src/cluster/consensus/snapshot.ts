@@ -10,12 +10,12 @@ import { stateVersionOf } from '#base/wire/cluster/configuration.ts';
 import type { SnapshotRequest } from '#base/wire/cluster/consensus-message.ts';
 import type { Event, Limits, SnapshotMeta } from './api.ts';
 import { onConfigurationChanged } from './conf-change.ts';
-import { becomeFollower, startPreVote } from './election.ts';
-import { advanceCommit } from './follower.ts';
+import { startPreVote } from './election.ts';
 import { cutMax, holdLogFor } from './log-retention.ts';
 import { isImpossible } from './message-validation.ts';
 import { isMember } from './quorum.ts';
-import { declareCorrupt, type RaftState, refuse } from './state.ts';
+import { advanceCommit, declareCorrupt, type RaftState, refuse } from './state.ts';
+import { becomeFollower } from './state-changes.ts';
 
 const defaultLimits: Limits = {
   trailingEntriesMax: 10_000,

@@ -6,6 +6,7 @@
  * decreases.
  */
 
+import { assert } from '#base/assert.ts';
 import type { LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
 import type { Now } from '#base/clock.ts';
 import {
@@ -18,6 +19,7 @@ import type { Obstacle } from '#base/wording/election-text.ts';
 import { type AdvanceVote, recall } from './advance-vote.ts';
 import type { ConsensusOptions, HardState, LocalConditions, NodeState } from './api.ts';
 import type { Campaign } from './ballot.ts';
+import type { Challenge } from './challenge.ts';
 import type { PendingProposals } from './forward.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LearnerState } from './learner.ts';
@@ -28,7 +30,6 @@ import { Output } from './output.ts';
 import { PromiseTable } from './promises.ts';
 import { isVoter, votersOf } from './quorum.ts';
 import type { PendingReads } from './read-index.ts';
-import type { Challenge } from './takeover.ts';
 import { electionMs, pauseMsMin, promiseLengthMs } from './timing.ts';
 
 /** The follower's side of elections; instants are of this node's monotonic clock. */
@@ -311,4 +312,12 @@ export function refuse(core: RaftState, from: PeerId, code: string, detail: stri
 export function declareCorrupt(core: RaftState, detail: string): void {
   core.out.facts.push({ type: 'corruption', detail });
   core.broken = 'corrupt';
+}
+
+export function advanceCommit(core: RaftState, index: LogIndex): void {
+  if (index <= core.commit) return;
+  assert(index <= core.log.lastIndex, 'the commit index lies within the log');
+  core.commit = index;
+  // What is committed is in the log of every later leader.
+  core.matched = Math.max(core.matched, index);
 }

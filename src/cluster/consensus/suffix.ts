@@ -1,16 +1,11 @@
 /**
  * Lets a candidate that was refused for its outdated log fetch the missing suffix from the refuser
- * and campaign again. The reply is dropped if the term, role or log changed since the request. The
- * suffix must still be strictly more up to date in the step that installs it. Fetched entries are
- * not acknowledged; only a leader's appends are.
+ * and campaign again. suffix-reply.ts installs what arrives.
  */
 import type { LogIndex, PeerId, Term } from '#base/brand.ts';
 import type { Fetch, FetchReply } from '#base/wire/cluster/consensus-message.ts';
 import type { Entry } from '#base/wire/cluster/entry.ts';
 import { blockEntriesMax } from '#base/wire/cluster/entry-block.ts';
-import { enterTerm } from './advance-vote.ts';
-import { endCampaign, startPreVote } from './election.ts';
-import { acceptEntries } from './follower.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
 import { header, type RaftState, send } from './state.ts';
 
@@ -106,26 +101,4 @@ export function replyTo(core: RaftState, to: PeerId, message: Fetch, found: Foun
     leader: core.leader,
     silentMs: core.lead ? 0 : core.now.monoMs - core.election.spokeMs,
   });
-}
-
-export function onSuffix(core: RaftState, from: PeerId, message: FetchReply): void {
-  const { election, log } = core;
-  const asked = election.suffix;
-  if (!asked || asked.id !== message.id || asked.from !== from) return;
-  election.suffix = null;
-  const changed =
-    core.hard.term !== asked.term || core.state !== 'candidate' || log.lastHash !== asked.end;
-  if (changed || core.broken) return;
-  if (message.code === 'compacted') {
-    election.fetchId += 1;
-    send(core, from, { type: 'snapshot-request', ...header(core), id: election.fetchId });
-    return;
-  }
-  const last = message.entries.at(-1);
-  if (message.code !== 'ok' || !last || !log.isBehind(last.term, last.index)) return;
-  if (acceptEntries(core, message) !== 'ok') return;
-  endCampaign(core, false);
-  const term = Math.max(core.hard.term, last.term);
-  if (term > core.hard.term) enterTerm(core, term, { vote: null, settled: false });
-  startPreVote(core, 'log-completed');
 }

@@ -2,136 +2,19 @@
  * Take-over by rank. A node of strictly higher rank that has been able to lead for the hold time
  * asks the leader for consent. It then proves with a pre-vote that it reaches a majority in both
  * directions, and the leader transfers leadership to it.
- *
- * A take-over that lasts less than the hold time doubles the cool-down, and a leader that lasts ten
- * hold times resets it. The opening entry of every term carries the cool-down, so that all nodes
- * know it.
  */
 import type { Ms, PeerId } from '#base/brand.ts';
-import type { Release, Takeover, TakeoverReply } from '#base/wire/cluster/consensus-message.ts';
-import type { Entry } from '#base/wire/cluster/entry.ts';
-import { decode as decodeCbor } from '#base/wire/encoding/cbor.ts';
+import type { Message, Takeover, TakeoverReply } from '#base/wire/cluster/consensus-message.ts';
 import { releaseOf } from './advance-vote.ts';
-import type { ConsensusOptions } from './api.ts';
 import type { Campaign } from './ballot.ts';
-import { askPreVotes, startPreVote } from './election.ts';
+import { onConsentedPreVoteWon } from './challenge.ts';
+import { askPreVotes, startPreVote, startVote } from './election.ts';
 import { unfitReason } from './leader-fitness.ts';
 import type { LeaderState } from './leader-state.ts';
 import { leaseValid } from './lease.ts';
 import { cannotLead, certificateOf, header, type RaftState, rankOfPeer, send } from './state.ts';
-import { cooldownMsMax, holdsToReset } from './timing.ts';
-import {
-  bestTarget,
-  type EndedTransfer,
-  onPrepared,
-  settleTransfer,
-  startTransfer,
-} from './transfer.ts';
-
-export interface Challenge {
-  /** Since when this node has continuously been fit to lead and outranked its leader. */
-  steadySinceMs: Ms | null;
-  askedMs: Ms;
-  /** This node won its latest pre-vote with consent, and notified the leader. */
-  won: boolean;
-  /** The consent was unsolicited: the leader wants to transfer leadership. */
-  invited: boolean;
-  /** The last known leader (possibly this node), and since when, on this node's clock. */
-  current: PeerId | null;
-  currentSinceMs: Ms;
-  /** The current leader came by take-over, according to its opening entry. */
-  byTakeover: boolean;
-  /** When the last take-over was seen here; null: none. */
-  lastTakeoverMs: Ms | null;
-  cooldownMs: Ms;
-  ended: EndedTransfer | null;
-}
-
-export function createChallenge(options: ConsensusOptions): Challenge {
-  const challenge: Challenge = {
-    steadySinceMs: null,
-    askedMs: Number.NEGATIVE_INFINITY,
-    won: false,
-    invited: false,
-    current: null,
-    currentSinceMs: 0,
-    byTakeover: false,
-    lastTakeoverMs: null,
-    cooldownMs: options.timing.takeoverCooldownMs,
-    ended: null,
-  };
-  recall(challenge, options);
-  return challenge;
-}
-
-/**
- * After a restart, the log shows whether a take-over ever happened, but not when. Assume that it
- * just happened, and assume the same if the history was compacted.
- */
-function recall(challenge: Challenge, options: ConsensusOptions): void {
-  const { entries, snapshot } = options.restored;
-  const nowMs = options.now.monoMs;
-  const opening = entries.findLast((entry) => entry.kind === 'empty' && entry.data.length > 0);
-  if (opening) readOpening(challenge, opening, nowMs);
-  else if (snapshot) challenge.lastTakeoverMs = nowMs;
-}
-
-/** A new leader (or this node) is known. */
-export function noteLeader(core: RaftState, leader: PeerId): void {
-  const { challenge } = core;
-  challenge.won = false;
-  if (challenge.ended) settleTransfer(core, challenge.ended, leader);
-  challenge.ended = null;
-  if (challenge.current === leader) return;
-  challenge.cooldownMs = cooldownAfter(core);
-  challenge.current = leader;
-  challenge.currentSinceMs = core.now.monoMs;
-  challenge.byTakeover = false;
-}
-
-/** The cool-down that applies after the current leader. */
-function cooldownAfter(core: RaftState): Ms {
-  const { challenge, now } = core;
-  const { holdMs, takeoverCooldownMs } = core.options.timing;
-  if (!challenge.current) return challenge.cooldownMs;
-  const lastedMs = now.monoMs - challenge.currentSinceMs;
-  if (lastedMs >= holdsToReset * holdMs) return takeoverCooldownMs;
-  if (challenge.byTakeover && lastedMs < holdMs)
-    return Math.min(cooldownMsMax, challenge.cooldownMs * 2);
-  return challenge.cooldownMs;
-}
-
-/** The cool-down for the opening entry of this node's term. */
-export function cooldownAtStart(core: RaftState): Ms {
-  const cooldownMs = cooldownAfter(core);
-  noteLeader(core, core.id);
-  core.challenge.cooldownMs = cooldownMs;
-  return cooldownMs;
-}
-
-export function noteLeadershipEnded(core: RaftState, lead: LeaderState): void {
-  const { transfer } = lead;
-  if (!transfer) return;
-  const { to, reason, waiting } = transfer;
-  core.challenge.ended = { to, reason, waiting };
-}
-
-/** Reads from a committed opening entry how the term began, and the cool-down. */
-export function noteOpening(core: RaftState, entry: Entry): void {
-  if (entry.kind === 'empty' && entry.data.length > 0)
-    readOpening(core.challenge, entry, core.now.monoMs);
-}
-
-function readOpening(challenge: Challenge, entry: Entry, nowMs: Ms): void {
-  const opening: unknown = decodeCbor(entry.data);
-  if (opening === null || typeof opening !== 'object') return;
-  if ('cooldownMs' in opening && typeof opening.cooldownMs === 'number')
-    challenge.cooldownMs = opening.cooldownMs;
-  challenge.byTakeover = 'byTakeover' in opening && opening.byTakeover === true;
-  const ever = 'takeoverEver' in opening && opening.takeoverEver === true;
-  if (challenge.byTakeover || (ever && challenge.lastTakeoverMs === null))
-    challenge.lastTakeoverMs = nowMs;
-}
+import { holdsToReset } from './timing.ts';
+import { bestTarget, onPrepared, startTransfer } from './transfer.ts';
 
 /** The challenger's side, at every tick and heartbeat. */
 export function driveChallenge(core: RaftState): void {
@@ -229,17 +112,16 @@ export function onInvited(core: RaftState, leader: PeerId): void {
   else startPreVote(core, 'transfer', consent);
 }
 
-/** A majority would vote for this node: notify the leader that it can transfer. */
-export function onConsentedPreVoteWon(core: RaftState, consent: Release): void {
-  if (core.leader !== consent.leader || core.hard.term !== consent.term) return;
-  core.challenge.won = !core.challenge.invited;
-  send(core, consent.leader, { type: 'takeover', ...header(core), phase: 'ready' });
-}
-
 /** When `driveChallenge` must run next. */
 export function challengeWakeMs(core: RaftState): Ms {
   const { steadySinceMs, askedMs } = core.challenge;
   if (steadySinceMs === null) return Number.POSITIVE_INFINITY;
   const { holdMs, heartbeatMs } = core.options.timing;
   return Math.max(steadySinceMs + holdMs, askedMs + 5 * heartbeatMs);
+}
+
+/** The leader asks this node to take over now; nothing more will be in the log of its term. */
+export function onTimeoutNow(core: RaftState, from: PeerId, message: Message): void {
+  if (message.term !== core.hard.term || core.leader !== from) return;
+  startVote(core, releaseOf(from, message.term));
 }

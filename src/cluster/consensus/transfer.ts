@@ -9,16 +9,14 @@
  */
 
 import type { Ms, PeerId } from '#base/brand.ts';
-import type { Message } from '#base/wire/cluster/consensus-message.ts';
-import { releaseOf } from './advance-vote.ts';
 import type { Refusal } from './api.ts';
-import { startVote } from './election.ts';
-import { onLeaderKnown, settleOrigin } from './forward.ts';
-import { heartbeatTo, stepDown } from './leader.ts';
+import { reportTakeover } from './challenge.ts';
+import { settleOrigin } from './forward.ts';
+import { heartbeatTo } from './heartbeats.ts';
 import type { LeaderState, Origin, Transfer } from './leader-state.ts';
 import { votersOf } from './quorum.ts';
-import { resignationPauseMs } from './resignation.ts';
 import { header, type RaftState, rankOfPeer, send } from './state.ts';
+import { stepDown } from './state-changes.ts';
 import { prepareMsMax, transferMsMax } from './timing.ts';
 
 type Refused = { code: Refusal; detail: string };
@@ -189,11 +187,7 @@ function cancel(core: RaftState, lead: LeaderState, transfer: Transfer, result: 
   for (const origin of transfer.waiting)
     settleOrigin(core, origin, { type: 'refused', code: 'conflict', detail });
   if (transfer.reason === 'takeover') reportTakeover(core, transfer.to, result);
-  onLeaderKnown(core);
-}
-
-export function reportTakeover(core: RaftState, to: PeerId, result: string): void {
-  core.out.facts.push({ type: 'takeover', from: core.id, to, result });
+  core.pendingProposals.isResumed = true;
 }
 
 /** When the transfer's next timeout is due. */
@@ -202,12 +196,6 @@ export function transferWakeMs(core: RaftState, lead: LeaderState): Ms {
   if (!transfer) return Number.POSITIVE_INFINITY;
   const { sentMs, untilMs } = transfer;
   return sentMs === null ? untilMs : sentMs + core.options.timing.electionMsMin;
-}
-
-/** The leader asks this node to take over now; nothing more will be in the log of its term. */
-export function onTimeoutNow(core: RaftState, from: PeerId, message: Message): void {
-  if (message.term !== core.hard.term || core.leader !== from) return;
-  startVote(core, releaseOf(from, message.term));
 }
 
 /** Resigns because fsync or apply has stalled, provided that another voter is not stalled. */
@@ -228,24 +216,8 @@ export function resignStalled(core: RaftState, lead: LeaderState): void {
   stepDown(core, 'stalled');
 }
 
-/** A transfer that was in progress at step-down. Its requesters still wait for the outcome. */
-export interface EndedTransfer {
-  readonly to: PeerId;
-  readonly reason: Transfer['reason'];
-  readonly waiting: readonly Origin[];
-}
-
-export function settleTransfer(core: RaftState, ended: EndedTransfer, leader: PeerId): void {
-  const done = leader === ended.to;
-  if (ended.reason === 'takeover') reportTakeover(core, ended.to, done ? 'done' : 'another-leader');
-  for (const origin of ended.waiting) {
-    if (done) {
-      const { term } = core.hard;
-      const result = new Uint8Array();
-      settleOrigin(core, origin, { type: 'applied', index: core.commit, term, result });
-    } else {
-      const detail = `${leader} leads instead of ${ended.to}`;
-      settleOrigin(core, origin, { type: 'refused', code: 'conflict', detail });
-    }
-  }
+/** How long a node that resigned does not lead, unless its transfer fails. */
+export function resignationPauseMs(core: RaftState): Ms {
+  const { holdMs, electionMsMax } = core.options.timing;
+  return Math.max(holdMs, 4 * electionMsMax);
 }

@@ -8,11 +8,12 @@ import type { Ms, PeerId } from '#base/brand.ts';
 import type { PreVote, Release, Vote, VoteCode } from '#base/wire/cluster/consensus-message.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import { castAdvanceVote, saveHardState } from './advance-vote.ts';
-import { askPreVotes, becomeFollower, noteFollowed, startPreVote } from './election.ts';
+import { askPreVotes, noteFollowed, startPreVote } from './election.ts';
 import { unfitReason } from './leader-fitness.ts';
 import { leaseValid } from './lease.ts';
 import { isGone, type LinkChange } from './links.ts';
 import { cannotLead, certificateOf, header, pauseMs, type RaftState, rankOfPeer } from './state.ts';
+import { becomeFollower } from './state-changes.ts';
 
 /** Candidates that may wait for a corrected answer; there are at most 7 voters in each half. */
 const earlyMax = 16;

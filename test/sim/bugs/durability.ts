@@ -57,9 +57,9 @@ export const atomicityBugs: readonly PlantedBug[] = [
     directed: 'an old entry is not committed by counting',
     edits: [
       {
-        file: 'cluster/consensus/leader.ts',
-        find: '  if (index <= core.commit || core.log.termAt(index) !== core.hard.term) return;\n',
-        replace: '  if (index <= core.commit) return;\n',
+        file: 'cluster/consensus/leader-commit.ts',
+        find: '  if (index <= core.commit || core.log.termAt(index) !== core.hard.term) return false;\n',
+        replace: '  if (index <= core.commit) return false;\n',
       },
     ],
   },
@@ -132,7 +132,7 @@ export const atomicityBugs: readonly PlantedBug[] = [
     what: 'a write is acknowledged when it is committed, before it is applied',
     edits: [
       {
-        file: 'cluster/consensus/leader.ts',
+        file: 'cluster/consensus/leader-commit.ts',
         find: '  advanceCommit(core, index);\n  lead.dirty = true;\n',
         replace:
           '  advanceCommit(core, index);\n' +
@@ -146,9 +146,10 @@ export const atomicityBugs: readonly PlantedBug[] = [
           '  }\n',
       },
       {
-        file: 'cluster/consensus/leader.ts',
-        find: "import { abandonOwn, onLeaderKnown } from './forward.ts';",
-        replace: "import { abandonOwn, onLeaderKnown, settleOrigin } from './forward.ts';",
+        file: 'cluster/consensus/leader-commit.ts',
+        find: "import { beat } from './heartbeats.ts';",
+        replace:
+          "import { settleOrigin } from './forward.ts';\nimport { beat } from './heartbeats.ts';",
       },
     ],
   },
@@ -199,12 +200,12 @@ export const atomicityBugs: readonly PlantedBug[] = [
     what: 'what a candidate fetched counts as matching the log of the next leader',
     edits: [
       {
-        file: 'cluster/consensus/suffix.ts',
+        file: 'cluster/consensus/suffix-reply.ts',
         find: "  startPreVote(core, 'log-completed');\n",
         replace: "  core.matched = core.log.lastIndex;\n  startPreVote(core, 'log-completed');\n",
       },
       {
-        file: 'cluster/consensus/election.ts',
+        file: 'cluster/consensus/state-changes.ts',
         find: '    core.matched = core.commit;\n    core.election.suffix = null;\n',
         replace: '    core.election.suffix = null;\n',
       },

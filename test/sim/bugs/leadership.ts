@@ -176,7 +176,7 @@ export const leadershipBugs: readonly PlantedBug[] = [
     what: 'the copies of members without a vote count towards a commit',
     edits: [
       {
-        file: 'cluster/consensus/leader.ts',
+        file: 'cluster/consensus/leader-commit.ts',
         find:
           '  const index = reached(core.log.configuration, (peer) =>\n' +
           '    peer === core.id ? core.log.durable',
@@ -209,19 +209,19 @@ export const leadershipBugs: readonly PlantedBug[] = [
     directed: 'a late fetch is dropped',
     edits: [
       {
-        file: 'cluster/consensus/election.ts',
+        file: 'cluster/consensus/state-changes.ts',
         find: '    core.matched = core.commit;\n    core.election.suffix = null;\n',
         replace: '    core.matched = core.commit;\n',
       },
       {
-        file: 'cluster/consensus/suffix.ts',
+        file: 'cluster/consensus/suffix-reply.ts',
         find:
           "    core.hard.term !== asked.term || core.state !== 'candidate' || " +
           'log.lastHash !== asked.end;\n',
         replace: '    false;\n',
       },
       {
-        file: 'cluster/consensus/suffix.ts',
+        file: 'cluster/consensus/suffix-reply.ts',
         find: '!last || !log.isBehind(last.term, last.index)) return;',
         replace: '!last) return;',
       },

@@ -89,7 +89,7 @@ export const operationBugs: readonly PlantedBug[] = [
         replace: '    if (nowMs - lead.sinceMs < holdMs / 1e6) return;\n',
       },
       {
-        file: 'cluster/consensus/resignation.ts',
+        file: 'cluster/consensus/transfer.ts',
         find: '  return Math.max(holdMs, 4 * electionMsMax);\n',
         replace: '  return Math.min(holdMs, electionMsMax) / 1e6;\n',
       },

@@ -14,7 +14,7 @@ import {
   stateVersionOf,
 } from '#base/wire/cluster/configuration.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
-import { type Legacy, legacyOfLog } from '#cluster/consensus/new-log.ts';
+import { type InheritedState, inheritedFromLog } from '#cluster/consensus/new-log.ts';
 import { archiveName, beginChange, prepared } from '#cluster/datadir/atomic-swap.ts';
 import { type DataFolder, type MemberFile, openDataFolder } from '#cluster/datadir/data-folder.ts';
 import { openStores, type Stores } from '#cluster/datadir/stores.ts';
@@ -92,11 +92,11 @@ export async function forceNewEpoch(
     const member = memberFileOf(folder);
     const stores = await openOwnStores(folder, member, options.identity);
     let snapshotPath: string;
-    let legacy: Legacy;
+    let inherited: InheritedState;
     let certificate: Certificate;
     try {
-      legacy = legacyOfLog(stores.log.restored);
-      certificate = checkMayLead(member, legacy.configuration, options.identity);
+      inherited = inheritedFromLog(stores.log.restored);
+      certificate = checkMayLead(member, inherited.configuration, options.identity);
       snapshotPath = (await stores.catalog.snapshot({ alone: true })).path;
     } finally {
       await stores.close();
@@ -115,7 +115,7 @@ export async function forceNewEpoch(
     }
     const { epoch } = options;
     const { clusterId } = member;
-    await seedLog(prepared(folder.path, 'log'), { clusterId, epoch, certificate, legacy });
+    await seedLog(prepared(folder.path, 'log'), { clusterId, epoch, certificate, inherited });
     const what = 'new-epoch';
     return beginChange(folder.path, {
       version: 1,

@@ -20,7 +20,7 @@ import { swarmKeyText } from '#base/wire/trust/network-key.ts';
 import type { Suspended } from '#cluster/catalog/pins/suspension.ts';
 import type { RowRewrite } from '#cluster/catalog/restore-fixup.ts';
 import { configSchema } from '#cluster/config/schema.ts';
-import { legacyOfBackup } from '#cluster/consensus/new-log.ts';
+import { inheritedFromBackup } from '#cluster/consensus/new-log.ts';
 import { type MemberFile, takeLock } from '#cluster/datadir/data-folder.ts';
 import { lockFile } from '#cluster/datadir/file-names.ts';
 import { type ExtractedBackup, extractBackup } from '#cluster/log/backup-file.ts';
@@ -326,8 +326,8 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   const first = { peerId, name, zone: certificate.zone, rank: 0, workersMayLead: true };
   const { pair } = await makeAuthority(dir, clusterId, first, Date.now(), meta.index);
   const logDir = join(dir, 'log');
-  const legacy = legacyOfBackup(meta, certificate);
-  await seedLog(logDir, { clusterId, epoch, certificate, legacy });
+  const inherited = inheritedFromBackup(meta, certificate);
+  await seedLog(logDir, { clusterId, epoch, certificate, inherited });
   const member: MemberFile = {
     version: 1,
     state: 'member',

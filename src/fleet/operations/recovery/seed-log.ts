@@ -11,7 +11,7 @@ import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import type { NameRecord } from '#cluster/catalog/names/names.ts';
 import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { RestoreFixup } from '#cluster/catalog/restore-fixup.ts';
-import { beginLog, type Legacy } from '#cluster/consensus/new-log.ts';
+import { beginLog, type InheritedState } from '#cluster/consensus/new-log.ts';
 import type { CatalogStore } from '#cluster/log/api.ts';
 import { openCatalogStore } from '#cluster/log/catalog-store.ts';
 import { openLogStore } from '#cluster/log/log-store.ts';
@@ -31,7 +31,7 @@ export interface Origin {
   readonly epoch: EpochId;
   /** The only initial voter. */
   readonly certificate: Certificate;
-  readonly legacy: Legacy;
+  readonly inherited: InheritedState;
 }
 
 /** The record of a master that begins a cluster. */
@@ -42,8 +42,8 @@ export function firstMaster(peerId: string, name: string): Certificate {
 
 /** A log in `dir`, which must be empty, with the configuration as its one entry. */
 export async function seedLog(dir: string, origin: Origin): Promise<void> {
-  const { clusterId, epoch, certificate: voter, legacy } = origin;
-  const { meta, hardState, first } = beginLog(legacy, { clusterId, epoch, voter });
+  const { clusterId, epoch, certificate: voter, inherited } = origin;
+  const { meta, hardState, first } = beginLog(inherited, { clusterId, epoch, voter });
   const log = await openLogStore({
     dir,
     clusterId,
