@@ -1,16 +1,9 @@
-/**
- * Sends an operator's requests to the daemons of another member over the mesh, and serves them.
- *
- * The node that runs the daemon decides by the sender's certificate, since a sender can claim any
- * caller: only a master may change anything, and a leecher may not even read. The caller's token is
- * never sent, because the other node could use it.
- */
+/** Sends an operator's requests to the daemons of another member, and serves them. */
 
 import type { z } from 'zod';
 import type { Ms, PeerId } from '#base/brand.ts';
 import { AgentError, asAgentError } from '#base/error.ts';
 import { Daemon, DaemonList, DaemonLogs } from '#base/wire/answers/daemons.ts';
-import type { Certificate } from '#base/wire/cluster/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '#base/wire/cluster/node-message.ts';
 import { encode } from '#base/wire/encoding/cbor.ts';
 import {
@@ -20,9 +13,7 @@ import {
 } from '#base/wire/fleet/daemon-message.ts';
 import { covers } from '#base/wire/trust/api-token.ts';
 import type { AuditLog } from '#cluster/access/api.ts';
-import { startingError } from '#cluster/membership/peer-service.ts';
-import type { Node } from '#cluster/node/node.ts';
-import { unknownMember } from '#cluster/replica/unknown-member.ts';
+import { checkSender, type RelayNode, relay } from '#cluster/node/relay.ts';
 import type { Daemons } from '#daemons/local-daemons.ts';
 import { carryOut, type DaemonAnswer } from '#daemons/requests.ts';
 import { actInTurn } from '../restarts/daemon-turn.ts';
@@ -51,14 +42,6 @@ function waitMsOf(request: DaemonRequest): Ms {
   return request.type === 'act' || request.type === 'status' ? (request.timeoutMs ?? 0) : 0;
 }
 
-export interface RelayNode {
-  readonly self: PeerId;
-  readonly mesh: Pick<Node['mesh'], 'request'>;
-  readonly peers: Pick<Node['peers'], 'serve'>;
-  readonly directory: Pick<Node['directory'], 'byName' | 'infoOf' | 'configuration'>;
-  readonly trust: Pick<Node['trust'], 'judge'>;
-}
-
 interface FleetWork {
   readonly restarts: Pick<Restarts, 'inTurn' | 'isBack'>;
   renew(order: RenewalOrder): Promise<void>;
@@ -70,40 +53,8 @@ export type AskDaemons = (
   request: DaemonRequest,
 ) => Promise<DaemonAnswer>;
 
-function checkRight(sender: Certificate | null, request: DaemonRequest): Certificate {
-  if (sender === null)
-    throw new AgentError('forbidden', "only a member can reach a node's daemons");
-  const { name, role } = sender;
-  if (isChange(request) && role !== 'master')
-    throw new AgentError(
-      'forbidden',
-      `only a master can control the daemons of another node, and ${name} is a ${role}; ` +
-        'ask a master, or that node itself',
-    );
-  if (isChange(request) && !covers(request.caller.scope, 'admin'))
-    throw new AgentError('forbidden', 'controlling a daemon needs the scope admin');
-  if (role === 'leecher')
-    throw new AgentError(
-      'forbidden',
-      `${name} is a leecher and can't read the daemons of another node; ask a master or worker`,
-    );
-  return sender;
-}
-
-/** Says which member failed, and whether a change may have been made. */
-function relayError(thrown: unknown, member: string, request: DaemonRequest): AgentError {
-  const { code, message } = asAgentError(thrown);
-  if (code === 'not-built') return startingError(member);
-  if (code !== 'timeout' && code !== 'unavailable')
-    return new AgentError(code, `${member}: ${message}`);
-  const silent = `${member} does not answer${code === 'timeout' ? ` (${message})` : ''}`;
-  return isChange(request)
-    ? new AgentError('outcome-unknown', `${silent}; check the daemon's state once it does`)
-    : new AgentError('unavailable', silent);
-}
-
 export function startDaemonRelay(
-  { self, mesh, peers, directory, trust }: RelayNode,
+  node: RelayNode,
   daemons: Pick<Daemons, 'views' | 'one'>,
   audit: Pick<AuditLog, 'record'>,
   { restarts, renew }: FleetWork,
@@ -127,10 +78,12 @@ export function startDaemonRelay(
     audit.record({ ...request, token: change.caller, subjects: [], status, address: null, via });
   }
 
-  peers.serve('daemons', 'member', async (from, body) => {
+  node.peers.serve('daemons', 'member', async (from, body) => {
     const request = decodeNodeMessage('daemon request', daemonRequestSchema, body);
-    const sender = checkRight(trust.judge(from).certificate, request);
+    const sender = checkSender(node, from, isChange(request) ? 'control the daemons' : null);
     if (!isChange(request)) return encode(await carryOutHere(request));
+    if (!covers(request.caller.scope, 'admin'))
+      throw new AgentError('forbidden', 'controlling a daemon needs the scope admin');
     try {
       const answer = await carryOutHere(request);
       record(request, sender.name, 200);
@@ -141,21 +94,18 @@ export function startDaemonRelay(
     }
   });
 
-  return async (member, request) => {
-    if (member === undefined) return carryOutHere(request);
-    const peer = directory.byName(member)?.peerId;
-    if (peer === undefined) throw unknownMember(member, directory.configuration().members);
-    if (peer === self) return carryOutHere(request);
+  async function askPeer(peer: PeerId, request: DaemonRequest): Promise<DaemonAnswer> {
     const how = { timeoutMs: transitMs + waitMsOf(request) };
-    try {
-      const body = await mesh.request(peer, 'daemons', encodeNodeMessage(request), how);
-      return decodeNodeMessage<unknown>(
-        'answer',
-        answerSchemas[request.type],
-        body,
-      ) as DaemonAnswer;
-    } catch (thrown) {
-      throw relayError(thrown, member, request);
-    }
-  };
+    const body = await node.mesh.request(peer, 'daemons', encodeNodeMessage(request), how);
+    return decodeNodeMessage<unknown>('answer', answerSchemas[request.type], body) as DaemonAnswer;
+  }
+
+  return (member, request) =>
+    member === undefined
+      ? carryOutHere(request)
+      : relay(node, member, {
+          here: () => carryOutHere(request),
+          there: (peer) => askPeer(peer, request),
+          ifSilent: isChange(request) ? "check the daemon's state once it does" : undefined,
+        });
 }

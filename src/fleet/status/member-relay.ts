@@ -1,15 +1,9 @@
 /**
  * Asks any member for its own status, events, history and audit log, and answers such questions.
  * A node whose store has failed asks in the same way for the current row of a lock.
- *
- * The rights are those of the daemons' routes (fleet/daemons/daemon-relay.ts). The asked node
- * decides by the sender's certificate: a leecher may read nothing, and only a master may read what
- * needs the scope `admin`.
  */
 
 import type { Ms, PeerId } from '#base/brand.ts';
-import { AgentError, asAgentError } from '#base/error.ts';
-import type { Certificate } from '#base/wire/cluster/member.ts';
 import { decodeNodeMessage } from '#base/wire/cluster/node-message.ts';
 import { encode } from '#base/wire/encoding/cbor.ts';
 import {
@@ -19,9 +13,8 @@ import {
   memberQuestionSchema,
 } from '#base/wire/fleet/member-question.ts';
 import type { AuditEntry, AuditLog } from '#cluster/access/api.ts';
-import { startingError } from '#cluster/membership/peer-service.ts';
 import type { Node } from '#cluster/node/node.ts';
-import { unknownMember } from '#cluster/replica/unknown-member.ts';
+import { checkSender, type RelayNode, relay } from '#cluster/node/relay.ts';
 import { readLock } from '../locks/rows.ts';
 import type { LockRow } from '../locks/rules/changes.ts';
 import type { Monitoring, Point } from '../monitoring/api.ts';
@@ -47,14 +40,9 @@ export type AskMember = <Question extends MemberQuestion>(
   question: Question,
 ) => Promise<Answers[Question['type']]>;
 
-type RelayNode = Pick<
-  Node,
-  'self' | 'mesh' | 'peers' | 'directory' | 'trust' | 'replica' | 'stores'
->;
-
 export interface MemberRelayDeps extends EventPageDeps {
   /** Throws `unavailable` before the node has joined. */
-  readonly node: () => RelayNode;
+  readonly node: () => RelayNode & Pick<Node, 'replica' | 'stores'>;
   readonly audit: Pick<AuditLog, 'list'>;
   readonly history: Monitoring['history'];
 }
@@ -63,30 +51,6 @@ export interface MemberRelay {
   readonly ask: AskMember;
   /** Begins to answer the other members. */
   serve(): void;
-}
-
-function checkRight(sender: Certificate | null, { type }: MemberQuestion): void {
-  if (sender === null) throw new AgentError('forbidden', 'only a member can ask another');
-  const { name, role } = sender;
-  if (role === 'leecher')
-    throw new AgentError(
-      'forbidden',
-      `${name} is a leecher and can't ask another node; ask through a master or worker`,
-    );
-  if (type === 'audit' && role !== 'master')
-    throw new AgentError(
-      'forbidden',
-      `only a master can read the audit log of another node, and ${name} is a ${role}; ` +
-        'ask a master, or that node itself',
-    );
-}
-
-function relayError(thrown: unknown, member: string): AgentError {
-  const { code, message } = asAgentError(thrown);
-  if (code === 'not-built') return startingError(member);
-  if (code === 'timeout' || code === 'unavailable')
-    return new AgentError('unavailable', `${member} does not answer (${message})`);
-  return new AgentError(code, `${member}: ${message}`);
 }
 
 /** The first items that fit into a page, and at least one. */
@@ -161,24 +125,23 @@ export function createMemberRelay(deps: MemberRelayDeps): MemberRelay {
 
   async function ask(member: string | undefined, question: MemberQuestion): Promise<Answer> {
     if (member === undefined) return answerHere(question);
-    const { self, directory } = deps.node();
-    const peer = directory.byName(member)?.peerId;
-    if (peer === undefined) throw unknownMember(member, directory.configuration().members);
-    if (peer === self) return answerHere(question);
-    const answer = await askPeer(peer, question).catch((thrown: unknown) => {
-      throw relayError(thrown, member);
+    return relay(deps.node(), member, {
+      here: () => answerHere(question),
+      there: async (peer) => {
+        const answer = await askPeer(peer, question);
+        if (question.type !== 'status') return answer;
+        return withUrlsOf(await deps.status(), answer as StatusPage);
+      },
     });
-    if (question.type !== 'status') return answer;
-    return withUrlsOf(await deps.status(), answer as StatusPage);
   }
 
   return {
     ask: ask as AskMember,
     serve() {
-      const { peers, trust } = deps.node();
-      peers.serve(memberQuestionRequest, 'member', async (from, body) => {
+      const node = deps.node();
+      node.peers.serve(memberQuestionRequest, 'member', async (from, body) => {
         const question = decodeNodeMessage('question', memberQuestionSchema, body);
-        checkRight(trust.judge(from).certificate, question);
+        checkSender(node, from, question.type === 'audit' ? 'read the audit log' : null);
         return Buffer.from(JSON.stringify(cutToPage(await answerHere(question))));
       });
     },

@@ -1,12 +1,14 @@
 /** Who may read and control the daemons of another node, and what the relay reports. */
+
 import { expect, test } from 'vitest';
 import type { PeerId } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
 import type { DaemonRequest } from '#base/wire/fleet/daemon-message.ts';
 import type { Change } from '#cluster/access/api.ts';
+import type { RelayNode } from '#cluster/node/relay.ts';
 import type { RequestHandler } from '#cluster/trust/api.ts';
 import type { Daemons } from '#daemons/local-daemons.ts';
-import { type RelayNode, startDaemonRelay } from '#fleet/daemons/daemon-relay.ts';
+import { startDaemonRelay } from '#fleet/daemons/daemon-relay.ts';
 import { createFakeDaemons, runningView } from '../../api/http/compat/dashboard/fake-daemons.ts';
 
 const caller = { id: '3f9c0a71be42', name: 'ann', scope: 'admin' } as const;
