@@ -7,8 +7,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, Ms } from '#base/brand.ts';
 import { AgentError, asAgentError } from '#base/error.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
 import { mostUseful } from '#base/system/own-addresses.ts';
-import { every } from '#base/system/ticks.ts';
 import type { Provider } from '#base/wire/provider.ts';
 import { onlyNetworkKey } from '#base/wire/trust/network-key.ts';
 import { createAdds } from './adds.ts';
@@ -231,7 +231,7 @@ export async function openContentService(
     if (!isDeepStrictEqual(current, last)) deps.onMoved(current);
   }
 
-  const stopAddressChecks = every(addressCheckMs, () => {
+  const stopAddressChecks = startLoop('publish-content-address', addressCheckMs, () => {
     // If the store fails, the next daily collection finds the blocks.
     pushed.expire().catch(() => undefined);
     publish();
@@ -257,7 +257,7 @@ export async function openContentService(
   }
 
   // An error ends the thread, and the next thread opens what is on the disk then.
-  const stopStoreChecks = every(storeCheckMs, () => {
+  const stopStoreChecks = startLoop('check-content-store', storeCheckMs, () => {
     try {
       watch.check();
     } catch (thrown) {

@@ -2,10 +2,13 @@
  * Monitors a daemon that the agent does not run. Its endpoint comes from the configuration. Its
  * credentials are read from their file at every probe, so they can change at run time.
  */
+
 import type { Ms } from '#base/brand.ts';
 import type { Clock } from '#base/clock.ts';
 import { AgentError, errorText } from '#base/error.ts';
 import { hideCredentials } from '#base/secrets.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import type { DaemonState, DaemonType } from '#base/wire/enums.ts';
 import type { EmitEvent } from '#base/wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Remarks } from './api.ts';
@@ -67,7 +70,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
   let answeredMs = nowMs();
   let broken: string | null = null;
   let lastFailure: Supervision['lastFailure'] = null;
-  let timer: NodeJS.Timeout | null = null;
+  let stopProbes: Cancel | undefined;
 
   function endpoint(): Endpoint | null {
     try {
@@ -150,10 +153,10 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
     endpoint,
     start: async () => {
       probe();
-      timer = setInterval(probe, deps.checkMs);
+      stopProbes = startLoop(`probe-${type}`, deps.checkMs, probe);
     },
     stop: async () => {
-      if (timer !== null) clearInterval(timer);
+      stopProbes?.();
       prober.forget();
     },
     check: async (timeoutMs) => {

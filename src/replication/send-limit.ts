@@ -1,6 +1,8 @@
 /** Applies `content.sendBytesPerSecond` to the members in other zones, as they and it change. */
+
 import type { Ms, PeerId } from '#base/brand.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import type { ContentEngine } from '#content/api.ts';
 import type { ReplicationDeps } from './deps.ts';
 
@@ -37,7 +39,7 @@ export function createNodeSendLimit(
     start: () => {
       directory.onChange(update);
       update();
-      cancel = every(checkMs, update);
+      cancel = startLoop('update-send-limit', checkMs, update);
     },
     stop: () => cancel?.(),
     appliesTo,

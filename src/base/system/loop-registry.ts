@@ -2,11 +2,13 @@
  * Knows every background loop of this process by its name, with its last run and its last error.
  * A loop on a worker thread sends its record to the main thread.
  */
+
 import { BroadcastChannel, isMainThread } from 'node:worker_threads';
 import type { Ms } from '../brand.ts';
 import { asAgentError } from '../error.ts';
 import { hideUrlSecrets } from '../secrets.ts';
 import { clipped } from '../words.ts';
+import { type Cancel, every } from './ticks.ts';
 
 /** A loop keeps failing once so many rounds in a row have failed, for so long. */
 const failuresMin = 5;
@@ -115,6 +117,25 @@ export async function recorded<T>(entry: LoopEntry, run: () => Promise<T>): Prom
     entry.failed(performance.now() - begunMs, thrown);
     throw thrown;
   }
+}
+
+/** A loop whose rounds wait for nothing. What a round throws is recorded, and ends the thread. */
+export function startLoop(name: string, periodMs: Ms, round: () => void): Cancel {
+  const entry = registerLoop(name);
+  const cancel = every(periodMs, () => {
+    const begunMs = performance.now();
+    try {
+      round();
+    } catch (thrown) {
+      entry.failed(performance.now() - begunMs, thrown);
+      throw thrown;
+    }
+    entry.succeeded(performance.now() - begunMs);
+  });
+  return () => {
+    cancel();
+    entry.remove();
+  };
 }
 
 export const loopRecords = (): LoopRecord[] =>

@@ -9,8 +9,8 @@ import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '#base/brand.ts';
 import type { Clock } from '#base/clock.ts';
 import { createPrng } from '#base/prng.ts';
-import { failingLoops } from '#base/system/loop-registry.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { failingLoops, startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import { encodeGossip } from '#base/wire/cluster/gossip.ts';
 import { crowdFactor, firstRecordMs } from '#base/wire/cluster/gossip-pace.ts';
 import {
@@ -405,7 +405,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         own = measure(deps.daemons());
         publisher.soon();
       });
-      stopMeasuring = every(measureEveryMs, tickIfDue);
+      stopMeasuring = startLoop('measure-health', measureEveryMs, tickIfDue);
       tick();
     },
     stop: async () => {

@@ -1,6 +1,7 @@
 /** Assembles and starts the health monitor of a started node, and registers its metrics. */
+
 import type { Ms } from '#base/brand.ts';
-import { every } from '#base/system/ticks.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
 import type { HealthGossip } from '#base/wire/cluster/health-record.ts';
 import type { DaemonView } from '#daemons/api.ts';
 import type { Daemons } from '#daemons/local-daemons.ts';
@@ -115,7 +116,7 @@ function compareDaemons(deps: StartHealthDeps, watch: HealthWatch): () => void {
       .filter(({ state }) => state === 'alive')
       .map(({ record }) => record?.figures),
   );
-  return every(compareEveryMs, () => {
+  return startLoop('compare-daemons', compareEveryMs, () => {
     for (const [type, problems] of problemsOf(deps.daemons(), clock.now().monoMs))
       deps.judgeDaemon(type, problems);
   });

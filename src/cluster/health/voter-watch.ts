@@ -2,8 +2,10 @@
  * Gathers what this node's health record says of the voters: those to which it has no link, those
  * whose link loses large packets and, on the leader, those that store no entries.
  */
+
 import type { Ms, PeerId } from '#base/brand.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import { type HealthGossip, namedVotersMax } from '#base/wire/cluster/health-record.ts';
 import { listOf } from '#base/words.ts';
 import type { Node } from '../node/node.ts';
@@ -108,7 +110,7 @@ export function createVoterWatch(deps: VoterWatchDeps): VoterWatch {
 
   return {
     start: () => {
-      stopChecks = every(narrowCheckEveryMs, narrowLinks.round);
+      stopChecks = startLoop('check-voter-links', narrowCheckEveryMs, narrowLinks.round);
     },
     stop: () => stopChecks?.(),
     tick,

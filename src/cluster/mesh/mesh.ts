@@ -9,6 +9,8 @@ import type { Clock } from '#base/clock.ts';
 import { AgentError, asAgentError, errorText } from '#base/error.ts';
 import type { Prng } from '#base/prng.ts';
 import { atMost } from '#base/system/deadline.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import { pushedMembersMax } from '#base/wire/cluster/gossip-pace.ts';
 import { probeRequest } from '#base/wire/cluster/node-message.ts';
 import { type NetworkKeys, onlyNetworkKey } from '#base/wire/trust/network-key.ts';
@@ -131,7 +133,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   const counts = { frames_sent_total: 0, frames_received_total: 0, frames_dropped_total: 0 };
   let peers = new Map<PeerId, MeshPeer>();
   let neighbours: PeerId[] = [];
-  let refreshTimer: NodeJS.Timeout | null = null;
+  let stopChoosing: Cancel | undefined;
 
   const laterRuns = createNewerIncarnations({
     incarnation: await nextIncarnation(options.dir, clock.wallMs()),
@@ -304,12 +306,13 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       await startHost(host);
       gossip.start();
       upkeep.start();
-      refreshTimer = setInterval(() => choose(links.peers().length < linksEnough), refreshMs);
-      refreshTimer.unref();
+      stopChoosing = startLoop('choose-links', refreshMs, () =>
+        choose(links.peers().length < linksEnough),
+      );
       choose(false);
     },
     async stop() {
-      if (refreshTimer !== null) clearInterval(refreshTimer);
+      stopChoosing?.();
       reconnector.stop();
       gossip.stop();
       upkeep.stop();

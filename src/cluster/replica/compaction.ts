@@ -3,9 +3,9 @@
  * consensus core, which decides how many entries to keep for lagging peers. The log is never
  * compacted beyond what the catalog has fsynced.
  */
+
 import type { LogIndex } from '#base/brand.ts';
-import { type LoopEntry, recorded, registerLoop } from '#base/system/loop-registry.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { createReconcileLoop } from '#base/system/reconcile-loop.ts';
 import type { Event, Status } from '../consensus/api.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
@@ -35,14 +35,11 @@ export interface CompactionDeps {
 }
 
 export function createCompaction(deps: CompactionDeps): Compaction {
-  let cancel: Cancel | undefined;
-  let entry: LoopEntry | null = null;
-  let running: Promise<void> | null = null;
   let lastIndex: LogIndex = 0;
   /** The smallest size of the log since the last compaction. */
   let leastBytes = Infinity;
 
-  async function check(): Promise<void> {
+  async function check(): Promise<undefined> {
     const { firstIndex, appliedIndex } = deps.status();
     const since = Math.max(lastIndex, firstIndex);
     const bytes = deps.logBytes();
@@ -57,22 +54,10 @@ export function createCompaction(deps: CompactionDeps): Compaction {
     deps.post({ type: 'compact', index });
   }
 
-  return {
-    start: () => {
-      const own = registerLoop('compact-log');
-      entry = own;
-      cancel = every(checkMs, () => {
-        running ??= recorded(own, check)
-          .catch((error: unknown) => deps.onFailure('the log was not compacted', error))
-          .finally(() => {
-            running = null;
-          });
-      });
-    },
-    stop: async () => {
-      cancel?.();
-      await running;
-      entry?.remove();
-    },
-  };
+  return createReconcileLoop({
+    name: 'compact-log',
+    periodMs: checkMs,
+    run: check,
+    onFailure: (error) => deps.onFailure('the log was not compacted', error),
+  });
 }

@@ -4,13 +4,15 @@
  * nothing of content. It is built once cluster and identity are known, started once, and stopped in
  * reverse order. After `stop`, everything handed to the store has been written.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Clock } from '#base/clock.ts';
 import { AgentError } from '#base/error.ts';
 import { createPrng } from '#base/prng.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
+import type { Cancel } from '#base/system/ticks.ts';
 import { stateVersionKnown } from '#base/wire/cluster/configuration.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import { catalogLimits } from '../catalog/limits.ts';
@@ -283,7 +285,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
       postConditions();
       compaction.start();
       folderWatch.start();
-      stopConditions = every(conditionsMs, () => {
+      stopConditions = startLoop('post-conditions', conditionsMs, () => {
         pulse.tick();
         postConditions();
       });

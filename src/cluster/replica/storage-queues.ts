@@ -5,11 +5,11 @@
  * the log drops the entries that it covers. After a failed write nothing more is written, because
  * the kernel may have discarded the dirty pages.
  */
+
 import type { LogIndex, Ms } from '#base/brand.ts';
 import { AgentError, asAgentError } from '#base/error.ts';
 import { atMost } from '#base/system/deadline.ts';
-import { type LoopEntry, recorded, registerLoop } from '#base/system/loop-registry.ts';
-import { type Cancel, every } from '#base/system/ticks.ts';
+import { createReconcileLoop, type ReconcileLoop } from '#base/system/reconcile-loop.ts';
 import type { Entry } from '#base/wire/cluster/entry.ts';
 import { looksLikeEdit } from '#base/wire/files/edit-command.ts';
 import type { AppliedResult } from '../catalog/api.ts';
@@ -309,11 +309,6 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
 
 const checkMs: Ms = 1000;
 
-interface FolderWatch {
-  start(): void;
-  stop(): Promise<void>;
-}
-
 /**
  * Checks every second that the log is still at the path where it was opened. If the folder is
  * removed or replaced under a running agent, its open files still accept writes and syncs, but
@@ -322,26 +317,11 @@ interface FolderWatch {
 export function createFolderWatch(deps: {
   readonly storage: Pick<StorageQueues, 'checkFolder'>;
   readonly onFailure: (text: string, error: unknown) => void;
-}): FolderWatch {
-  let cancel: Cancel | undefined;
-  let checking: Promise<void> | null = null;
-  let entry: LoopEntry | null = null;
-  const check = (): void => {
-    entry ??= registerLoop('check-log-folder');
-    checking ??= recorded(entry, () => deps.storage.checkFolder())
-      .catch((error: unknown) => deps.onFailure('the log folder could not be checked', error))
-      .finally(() => {
-        checking = null;
-      });
-  };
-  return {
-    start: () => {
-      cancel = every(checkMs, check);
-    },
-    stop: async () => {
-      cancel?.();
-      await checking;
-      entry?.remove();
-    },
-  };
+}): ReconcileLoop {
+  return createReconcileLoop({
+    name: 'check-log-folder',
+    periodMs: checkMs,
+    run: async () => void (await deps.storage.checkFolder()),
+    onFailure: (error) => deps.onFailure('the log folder could not be checked', error),
+  });
 }

@@ -12,6 +12,7 @@
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
+import { startLoop } from '#base/system/loop-registry.ts';
 import type { Provider } from '#base/wire/provider.ts';
 import type { MemberFacts } from '../api.ts';
 import { type BlockKey, blockKey, cidText, impliedBytes, rawCode } from '../ipld/cid-text.ts';
@@ -127,8 +128,7 @@ export function createBlockExchange(
   let hasReceived = false;
   /** It runs only while blocks are sought. */
   let timer: NodeJS.Timeout | undefined;
-  const keeping = setInterval(links.keepLinked, keepLinkedMs);
-  keeping.unref();
+  const stopLinking = startLoop('keep-content-links', keepLinkedMs, links.keepLinked);
 
   function settled(): void {
     lookups.check();
@@ -409,7 +409,7 @@ export function createBlockExchange(
     handlers,
     stop: () => {
       clearInterval(timer);
-      clearInterval(keeping);
+      stopLinking();
       const stopped = new AgentError('stopped', 'content is stopping');
       for (const want of [...wants.values()]) fail(want, stopped);
       lookups.stop(stopped);
