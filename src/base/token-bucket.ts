@@ -1,15 +1,20 @@
-/** A token bucket. Callers refill it, then subtract what they use from `left`. */
+/** A token bucket. Callers refill it, then subtract what they use from `tokens`. */
 import type { Ms } from './brand.ts';
 
 export interface TokenBucket {
-  left: number;
+  tokens: number;
   /** The time of the last refill. */
   countedMs: Ms;
 }
 
-/** Adds one token for each `pauseMs` since the last refill, up to `most`. */
-export function refill(allowance: TokenBucket, most: number, pauseMs: Ms, nowMs: Ms): void {
-  const won = (nowMs - allowance.countedMs) / pauseMs;
-  allowance.left = Math.min(most, allowance.left + won);
-  allowance.countedMs = nowMs;
+interface Rate {
+  readonly capacity: number;
+  /** The time in which one token is earned. */
+  readonly intervalMs: Ms;
+}
+
+export function refill(bucket: TokenBucket, { capacity, intervalMs }: Rate, nowMs: Ms): void {
+  const earned = (nowMs - bucket.countedMs) / intervalMs;
+  bucket.tokens = Math.min(capacity, bucket.tokens + earned);
+  bucket.countedMs = nowMs;
 }

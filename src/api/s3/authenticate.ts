@@ -13,7 +13,7 @@ import { parseUrlV2 } from './signature-v2.ts';
 import type { BodySigning, UnverifiedSignature } from './unverified-signature.ts';
 
 /** The rate limit on failed attempts, per client address. */
-const failures = { burst: 30, pauseMs: 100 };
+const failures = { capacity: 30, intervalMs: 100 };
 
 export interface Signed {
   readonly caller: Caller;
@@ -37,18 +37,18 @@ export type Authenticate = (
 ) => Promise<Signed>;
 
 export function createAuthenticator(tokens: ApiTokens): Authenticate {
-  const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
+  const buckets = new LRUCache<string, TokenBucket>({ max: 10_000 });
 
   /** A valid signature is never refused, or whoever knows a key's id could lock its owner out. */
   function countFailure(raw: IncomingMessage): void {
     const address = visitorOf(raw.socket.remoteAddress ?? '');
     const nowMs = performance.now();
-    const allowance = allowances.get(address) ?? { left: failures.burst, countedMs: nowMs };
-    allowances.set(address, allowance);
-    refill(allowance, failures.burst, failures.pauseMs, nowMs);
-    if (allowance.left < 1)
+    const bucket = buckets.get(address) ?? { tokens: failures.capacity, countedMs: nowMs };
+    buckets.set(address, bucket);
+    refill(bucket, failures, nowMs);
+    if (bucket.tokens < 1)
       throw new S3Error('SlowDown', 'too many wrong keys or signatures from this address');
-    allowance.left -= 1;
+    bucket.tokens -= 1;
   }
 
   return async (signature, raw) => {

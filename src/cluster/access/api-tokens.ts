@@ -34,7 +34,7 @@ const endedMax = 200;
 /** Without a leader, the local catalog decides after this time. */
 const catchUpMsMax: Ms = 1000;
 /** Anybody can send unknown tokens, so only this many make the node ask the leader. */
-const unknownTokens = { burst: 20, pauseMs: 100 };
+const unknownTokens = { capacity: 20, intervalMs: 100 };
 
 export interface ApiTokenDeps {
   readonly clock: Clock;
@@ -83,7 +83,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   /** Tokens as last read. An entry is current until any token changes. */
   const cache = new Map<string, Stored & { readonly readIndex: LogIndex }>();
   const secrets = new WeakMap<ApiTokenRow, string>();
-  const asks = { left: unknownTokens.burst, countedMs: clock.now().monoMs };
+  const asks = { tokens: unknownTokens.capacity, countedMs: clock.now().monoMs };
   const tryCatchUp = (): Promise<unknown> => deps.catchUp(catchUpMsMax).catch(() => undefined);
 
   async function read(id: string): Promise<Stored | null> {
@@ -115,9 +115,9 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   }
 
   function mayAskForUnknown(): boolean {
-    refill(asks, unknownTokens.burst, unknownTokens.pauseMs, clock.now().monoMs);
-    if (asks.left < 1) return false;
-    asks.left -= 1;
+    refill(asks, unknownTokens, clock.now().monoMs);
+    if (asks.tokens < 1) return false;
+    asks.tokens -= 1;
     return true;
   }
 

@@ -57,7 +57,7 @@ export interface TermJumpLimit extends TokenBucket {
 }
 
 export const createTermJumpLimit = (): TermJumpLimit => ({
-  left: termsAheadOnce,
+  tokens: termsAheadOnce,
   term: 0,
   countedMs: 0,
 });
@@ -71,10 +71,10 @@ export function isImpossible(
   { hard, learner: { termJumpLimit }, now }: RaftState,
   term: Term,
 ): boolean {
-  termJumpLimit.left -= termJumpLimit.term === 0 ? 0 : hard.term - termJumpLimit.term;
+  termJumpLimit.tokens -= termJumpLimit.term === 0 ? 0 : hard.term - termJumpLimit.term;
   termJumpLimit.term = hard.term;
-  refill(termJumpLimit, termsAheadOnce, msPerTerm, now.monoMs);
-  return hard.term > 0 && term > hard.term + termJumpLimit.left;
+  refill(termJumpLimit, { capacity: termsAheadOnce, intervalMs: msPerTerm }, now.monoMs);
+  return hard.term > 0 && term > hard.term + termJumpLimit.tokens;
 }
 
 /** The highest term that this node would adopt from a message, including its entries. */

@@ -49,7 +49,7 @@ export function createPublisher(deps: {
   readonly onFailure: (error: unknown) => void;
 }): Publisher {
   let earliestMs = deps.nowMs() + (deps.firstMs ?? 0);
-  const tokens = { left: atOnceMax, countedMs: deps.nowMs() };
+  const bucket = { tokens: atOnceMax, countedMs: deps.nowMs() };
   let timer: NodeJS.Timeout | null = null;
   let hasNews = false;
   let ended = false;
@@ -58,8 +58,8 @@ export function createPublisher(deps: {
   function waitMs(): Ms {
     const nowMs = deps.nowMs();
     const pause = pauseMs(deps.members(), deps.doubt());
-    refill(tokens, atOnceMax, pause, nowMs);
-    const usable = tokens.left + (deps.corrects?.() ? borrowedMax : 0);
+    refill(bucket, { capacity: atOnceMax, intervalMs: pause }, nowMs);
+    const usable = bucket.tokens + (deps.corrects?.() ? borrowedMax : 0);
     return Math.ceil(Math.max(0, earliestMs - nowMs, (1 - usable) * pause));
   }
 
@@ -67,7 +67,7 @@ export function createPublisher(deps: {
     const again = !hasNews;
     hasNews = false;
     earliestMs = deps.nowMs() + apartMs;
-    tokens.left -= 1;
+    bucket.tokens -= 1;
     return deps.publish(again);
   }
 

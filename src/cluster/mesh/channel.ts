@@ -43,14 +43,14 @@ export function createChannel(
   let failures = 0;
   let timer: NodeJS.Timeout | null = null;
 
-  function lost(gone: Stream): void {
+  function onStreamClosed(gone: Stream): void {
     if (stream !== gone) return;
     stream = null;
     deps.onClose?.(writer.detach());
-    later();
+    scheduleReopen();
   }
 
-  function later(): void {
+  function scheduleReopen(): void {
     if (closed || timer !== null || deps.connection() === null) return;
     failures += 1;
     const waitMs = failures === 1 ? 0 : backoffMs(reopenBackoff, failures - 1);
@@ -73,7 +73,7 @@ export function createChannel(
       }
       failures = 0;
       stream = opened;
-      opened.addEventListener('close', () => lost(opened), { once: true });
+      opened.addEventListener('close', () => onStreamClosed(opened), { once: true });
       opened.addEventListener('remoteCloseWrite', () => opened.abort(new Error('half closed')));
       deps.onOpen?.(opened);
       if (options.isPaced) writer.paceBy(pacerOf(connection));
@@ -82,7 +82,7 @@ export function createChannel(
       // The peer or the connection went away, or it does not speak the protocol: tried again
       // while a connection is there.
       deps.onClose?.(connection.status === 'open' ? 0 : writer.detach());
-      later();
+      scheduleReopen();
     } finally {
       opening = false;
     }

@@ -73,13 +73,13 @@ export function redialMs(failures: number, prng: Prng): Ms {
 export function createReconnector(deps: ReconnectorDeps): Reconnector {
   const targets = new Map<PeerId, Target>();
   const counts = { dials_total: 0, dials_failed_total: 0, dials_deferred_total: 0 };
-  const dials = { left: dialsBurstMax, countedMs: deps.monoMs() };
+  const dials = { tokens: dialsBurstMax, countedMs: deps.monoMs() };
   let stopped = false;
 
   function takeToken(): boolean {
-    refill(dials, dialsBurstMax, msPerDial, deps.monoMs());
-    if (dials.left < 1) return false;
-    dials.left -= 1;
+    refill(dials, { capacity: dialsBurstMax, intervalMs: msPerDial }, deps.monoMs());
+    if (dials.tokens < 1) return false;
+    dials.tokens -= 1;
     return true;
   }
 
@@ -138,7 +138,7 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
       for (const peer of wanted) {
         if (targets.has(peer)) continue;
         const openedMs = deps.connected(peer) ? deps.monoMs() : null;
-        const flaps = { left: flapsBurstMax, countedMs: deps.monoMs() };
+        const flaps = { tokens: flapsBurstMax, countedMs: deps.monoMs() };
         const target: Target = {
           timer: null,
           dialing: false,
@@ -169,12 +169,12 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
       if (!target || stopped) return;
       const steady = target.openedMs !== null && deps.monoMs() - target.openedMs >= steadyMs;
       target.openedMs = null;
-      refill(target.flaps, flapsBurstMax, msPerFlap, deps.monoMs());
+      refill(target.flaps, { capacity: flapsBurstMax, intervalMs: msPerFlap }, deps.monoMs());
       if (deps.canWait?.()) {
         target.failures = patientFailures;
         schedule(peer, target, redialMs(target.failures, deps.prng));
-      } else if (steady || target.flaps.left >= 1) {
-        if (!steady) target.flaps.left -= 1;
+      } else if (steady || target.flaps.tokens >= 1) {
+        if (!steady) target.flaps.tokens -= 1;
         target.failures = 0;
         target.fast = fastRedials;
         attempt(peer, target);

@@ -35,7 +35,7 @@ export function createSendLimit(): SendLimit {
   let bytesPerMs = Number.POSITIVE_INFINITY;
   let hosts = new Set<string>();
   /** In bytes. It is in debt by those that were reserved and still wait. */
-  const bucket: TokenBucket = { left: 0, countedMs: Number.NEGATIVE_INFINITY };
+  const bucket: TokenBucket = { tokens: 0, countedMs: Number.NEGATIVE_INFINITY };
   const sent: { readonly atMs: Ms; readonly bytes: number }[] = [];
 
   function forgetOld(): void {
@@ -46,9 +46,9 @@ export function createSendLimit(): SendLimit {
   const isLimited = (host: string): boolean => Number.isFinite(bytesPerMs) && hosts.has(host);
 
   async function turn(bytes: number): Promise<void> {
-    refill(bucket, burstMs * bytesPerMs, 1 / bytesPerMs, monoMs());
-    const waitMs = -bucket.left / bytesPerMs;
-    bucket.left -= bytes;
+    refill(bucket, { capacity: burstMs * bytesPerMs, intervalMs: 1 / bytesPerMs }, monoMs());
+    const waitMs = -bucket.tokens / bytesPerMs;
+    bucket.tokens -= bytes;
     if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
     forgetOld();
     sent.push({ atMs: monoMs(), bytes });

@@ -34,7 +34,7 @@ const stopped = 'stopped';
 const addressBytesMax = 300;
 
 type HandOverNode = Pick<Node, 'self' | 'stores' | 'replica' | 'peers' | 'mesh'>;
-type Result = 'taken' | 'removed' | 'left' | 'waiting';
+type PinOutcome = 'taken' | 'removed' | 'left' | 'waiting';
 
 export interface HandOverDeps {
   readonly engine: string;
@@ -43,7 +43,7 @@ export interface HandOverDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-interface Place {
+interface AdoptedKubo {
   readonly kubo: DaemonClient;
   readonly self: PeerId;
   /** The ipfs-cluster peer that used this kubo. */
@@ -51,7 +51,7 @@ interface Place {
   readonly signal: AbortSignal;
 }
 
-async function ownPinOf(root: CID, { kubo, signal }: Place) {
+async function ownPinOf(root: CID, { kubo, signal }: AdoptedKubo) {
   for (const form of formsOf(root)) {
     const pin = await findKuboPin(kubo, `${form}`, signal);
     if (pin?.name.startsWith(pinNamePrefix)) return { cid: `${form}`, name: pin.name };
@@ -59,19 +59,19 @@ async function ownPinOf(root: CID, { kubo, signal }: Place) {
   return null;
 }
 
-async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Result[]> {
-  const { kubo, signal } = place;
-  const results: Result[] = [];
-  const isWanted = row?.digests != null && pin?.allocation.peers.includes(place.self) === true;
+async function handOver({ cid, pin, row }: SharedPin, adopted: AdoptedKubo): Promise<PinOutcome[]> {
+  const { kubo, signal } = adopted;
+  const results: PinOutcome[] = [];
+  const isWanted = row?.digests != null && pin?.allocation.peers.includes(adopted.self) === true;
   for (const entry of row?.entries ?? []) {
-    if (entry.peers !== null && !entry.peers.includes(place.peer)) continue;
+    if (entry.peers !== null && !entry.peers.includes(adopted.peer)) continue;
     const theirs = await findKuboPin(kubo, entry.cid, signal);
     if (theirs === null || theirs.name.startsWith(pinNamePrefix)) continue;
     if (theirs.name !== '' || theirs.direct !== entry.direct) {
       results.push('left');
       continue;
     }
-    const own = isWanted ? await ownPinOf(CID.parse(cid), place) : null;
+    const own = isWanted ? await ownPinOf(CID.parse(cid), adopted) : null;
     if (isWanted && own === null) {
       results.push('waiting');
       continue;
@@ -96,7 +96,7 @@ export function createHandOver(deps: HandOverDeps) {
   async function handOverAll(
     node: HandOverNode,
     peer: string,
-    onPage: (results: Result[]) => Promise<void>,
+    onPage: (results: PinOutcome[]) => Promise<void>,
   ) {
     const endpoint = deps.daemons().one('ipfs').endpoint();
     if (endpoint === null) throw new AgentError('unavailable', 'its kubo is not running');
@@ -104,13 +104,13 @@ export function createHandOver(deps: HandOverDeps) {
     const list = async (after: string | null) =>
       (await catalog.query('clusterPins.list', { after, limit: pageSize })).value;
     await withClient(endpoint, async (kubo) => {
-      const place = { kubo, self: node.self, peer, signal };
+      const adopted = { kubo, self: node.self, peer, signal };
       for await (const page of pagesOf(list)) {
-        const results: Result[] = [];
+        const results: PinOutcome[] = [];
         for (let at = 0; at < page.cids.length; at += pinsAtOnce) {
           const cids = page.cids.slice(at, at + pinsAtOnce);
           const { value } = await catalog.query('clusterPins.get', { cids });
-          results.push(...(await Promise.all(value.map((each) => handOver(each, place)))).flat());
+          results.push(...(await Promise.all(value.map((each) => handOver(each, adopted)))).flat());
         }
         await onPage(results);
       }
@@ -160,7 +160,8 @@ export function createHandOver(deps: HandOverDeps) {
         throw new AgentError('conflict', `its peer still listens on ${address}; stop it`);
       const seen = { left: 0, waiting: 0 };
       await handOverAll(node, peer.id, async (results) => {
-        const count = (wanted: Result): number => results.filter((each) => each === wanted).length;
+        const count = (wanted: PinOutcome): number =>
+          results.filter((each) => each === wanted).length;
         seen.left += count('left');
         seen.waiting += count('waiting');
         const taken = progress.taken + count('taken');

@@ -1,4 +1,4 @@
-/** Notices that indexing has been held up for too long to be a restart or a busy moment. */
+/** Reports `indexing-stalled` once indexing has been blocked for five minutes. */
 import type { Ms } from '#base/brand.ts';
 import type { Finding } from '#cluster/health/rules/score.ts';
 

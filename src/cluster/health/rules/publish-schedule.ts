@@ -57,7 +57,7 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
   let regradedMs: Ms | null = null;
   /** Since when the daemons have differed from the published ones. */
   let daemonsChangedMs: Ms | null = null;
-  const tokens = { left: earlyRecordsMax, countedMs: startMs };
+  const bucket = { tokens: earlyRecordsMax, countedMs: startMs };
 
   return {
     due: ({ score, grade, daemons }, members, nowMs) => {
@@ -67,25 +67,25 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
       const isCrowd = members > pushedMembersMax;
       // In a large cluster, only accusations and refutations are pushed to every node.
       const change = isCrowd ? 'again' : 'news';
-      refill(tokens, earlyRecordsMax, pauseMs, nowMs);
+      refill(bucket, { capacity: earlyRecordsMax, intervalMs: pauseMs }, nowMs);
       regradedMs = grade === last.grade ? null : (regradedMs ?? nowMs);
       const lastsMs = isCrowd ? pauseMs * gradeShare : 0;
       if (regradedMs !== null)
-        return isTime || (tokens.left >= 1 && nowMs - regradedMs >= lastsMs) ? change : null;
+        return isTime || (bucket.tokens >= 1 && nowMs - regradedMs >= lastsMs) ? change : null;
       daemonsChangedMs = daemons === last.daemons ? null : (daemonsChangedMs ?? nowMs);
       const haveChanged = daemonsChangedMs !== null && nowMs - daemonsChangedMs >= lastsMs;
       // A daemon that keeps crashing must leave a record for the grade.
-      if (haveChanged && tokens.left >= 2) return change;
+      if (haveChanged && bucket.tokens >= 2) return change;
       if (isTime) return 'again';
       const moved = Math.abs((last.score ?? 0) - (score ?? 0)) >= scoreChangeMin;
       movedMs = moved ? (movedMs ?? nowMs) : null;
       const lasted = movedMs !== null && nowMs - movedMs >= pauseMs * movedShare;
-      return lasted && tokens.left >= recordsForGrades + 1 ? change : null;
+      return lasted && bucket.tokens >= recordsForGrades + 1 ? change : null;
     },
     said: (now, members, nowMs) => {
       const pauseMs = republishMs(members);
-      refill(tokens, earlyRecordsMax, pauseMs, nowMs);
-      if (last !== null && nowMs - lastMs < pauseMs) tokens.left = Math.max(0, tokens.left - 1);
+      refill(bucket, { capacity: earlyRecordsMax, intervalMs: pauseMs }, nowMs);
+      if (last !== null && nowMs - lastMs < pauseMs) bucket.tokens = Math.max(0, bucket.tokens - 1);
       last = now;
       lastMs = nowMs;
       movedMs = null;

@@ -18,7 +18,7 @@ import { shareClockMs } from './shares.ts';
 /** Long enough for an election. */
 const confirmMsMax: Ms = 5000;
 /** Anybody can send unknown secrets, so only this many make the node ask the leader. */
-const unknownSecrets = { burst: 20, pauseMs: 100 };
+const unknownSecrets = { capacity: 20, intervalMs: 100 };
 
 export interface OpenShare {
   readonly share: ShareRow;
@@ -39,7 +39,7 @@ export const noShare = (): AgentError =>
 
 export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindShare {
   const cached = createCatalogCache<ShareRow | null>(deps);
-  const lookups = { left: unknownSecrets.burst, countedMs: performance.now() };
+  const lookups = { tokens: unknownSecrets.capacity, countedMs: performance.now() };
 
   async function read(sha256: string, how: Reading): Promise<Fresh<ShareRow | null>> {
     const { value, ...fresh } = await deps.query('index.get', shareRows.at(shareIdOf(sha256)), how);
@@ -55,9 +55,9 @@ export function createShareFinder(deps: ShareDeps, openPin: OpenBlocks): FindSha
     share !== null && !share.isSuspended && !hasEnded(share, shareClockMs(deps));
 
   function mayAskForUnknown(): boolean {
-    refill(lookups, unknownSecrets.burst, unknownSecrets.pauseMs, performance.now());
-    if (lookups.left < 1) return false;
-    lookups.left -= 1;
+    refill(lookups, unknownSecrets, performance.now());
+    if (lookups.tokens < 1) return false;
+    lookups.tokens -= 1;
     return true;
   }
 

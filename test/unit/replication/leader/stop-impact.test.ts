@@ -42,7 +42,7 @@ const demoted = { a: 'master', b: 'leecher' } as const;
 const three = { a: 'master', b: 'master', c: 'worker' } as const;
 
 test.each<[string, number, Cluster]>([
-  ['of two that hold all, either may go', 0, { members: pair, holders: ['a', 'b'], min: 2 }],
+  ['either of two full holders may stop', 0, { members: pair, holders: ['a', 'b'], min: 2 }],
   ['the only copy is missed', 1, { members: pair, holders: ['b'], min: 1 }],
   ['a dead node could hold the second', 1, { members: three, holders: ['a', 'b'], min: 2 }],
   [

@@ -23,11 +23,11 @@ import { followCertificate, listenHostOf, tlsOptions } from '../../server/tls.ts
 import { createGateway } from '../gateway.ts';
 import { partsOf } from '../response.ts';
 import type { AccessLog } from './access-log.ts';
+import type { BlockPace } from './block-pace.ts';
 import { createRouting, routingPrefix } from './routing.ts';
 import { createShares } from './shares.ts';
 import { createSites, type Sites } from './sites.ts';
 import type { VisitorLimits } from './visitor-limits.ts';
-import type { BlockPace } from './visitors.ts';
 import { createVisits } from './visits.ts';
 
 const connectionsMax = 2048;

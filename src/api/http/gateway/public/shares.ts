@@ -16,7 +16,7 @@ import { decodedPath, queryOf } from './sites.ts';
 import { visitorOf } from './visitors.ts';
 
 /** The wrong links of one visitor. Beyond them its right ones are refused too. */
-const guesses: { burst: number; pauseMs: Ms } = { burst: 20, pauseMs: 3000 };
+const guesses: { capacity: number; intervalMs: Ms } = { capacity: 20, intervalMs: 3000 };
 const guessersMax = 50_000;
 
 const noStore = 'private, no-store';
@@ -31,19 +31,19 @@ export function createShares(
   findShare: FindShare,
   serve: Gateway,
 ): (exchange: Exchange) => Promise<unknown> {
-  const allowances = new LRUCache<string, TokenBucket>({
+  const buckets = new LRUCache<string, TokenBucket>({
     max: guessersMax,
-    memoMethod: () => ({ left: guesses.burst, countedMs: performance.now() }),
+    memoMethod: () => ({ tokens: guesses.capacity, countedMs: performance.now() }),
   });
 
   async function shareOf({ request }: Exchange, secret: string) {
-    const allowance = allowances.memo(visitorOf(request.ip ?? ''));
-    refill(allowance, guesses.burst, guesses.pauseMs, performance.now());
-    if (allowance.left < 1)
+    const bucket = buckets.memo(visitorOf(request.ip ?? ''));
+    refill(bucket, guesses, performance.now());
+    if (bucket.tokens < 1)
       throw new ProblemError('overloaded', 'too many wrong links; wait a minute', { status: 429 });
     const found = await findShare(secret);
     if (found !== null) return found;
-    allowance.left -= 1;
+    bucket.tokens -= 1;
     throw noShare();
   }
 

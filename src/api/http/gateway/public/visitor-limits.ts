@@ -9,13 +9,10 @@ import {
   readersOf,
 } from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
-import {
-  type BlockPace,
-  createBlockPace,
-  createTurns,
-  limitConnections,
-  visitorOf,
-} from './visitors.ts';
+import { type BlockPace, createBlockPace } from './block-pace.ts';
+import { limitConnections } from './visitor-connections.ts';
+import { createTurns } from './visitor-turns.ts';
+import { visitorOf } from './visitors.ts';
 
 const budgetOf = (agent: object): ReadBudget => ({
   ...apiBudget,

@@ -4,7 +4,9 @@ import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createBlockPace, createTurns, visitorOf } from '#api/http/gateway/public/visitors.ts';
+import { createBlockPace } from '#api/http/gateway/public/block-pace.ts';
+import { createTurns } from '#api/http/gateway/public/visitor-turns.ts';
+import { visitorOf } from '#api/http/gateway/public/visitors.ts';
 import { useGateways } from './gateway.ts';
 
 const setUp = useGateways();
