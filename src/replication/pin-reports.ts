@@ -120,7 +120,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       return present((await reportsOf([pin]))[0], 'the report of one pin');
     },
     pins: async (after, limit) => {
-      const page = await deps.query('pins.list', { after, limit });
+      const page = await deps.query('pins.list', { after, limit, ofUsers: true });
       return { pins: await reportsOf(page.pins), next: page.next };
     },
   };

@@ -3,7 +3,6 @@ import { DatabaseSync } from 'node:sqlite';
 import type { CidText, LogIndex } from '#base/brand.ts';
 import { asAgentError, errorText } from '#base/error.ts';
 import { pagesOf } from '#base/system/pages.ts';
-import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import { above, type IndexingKind, indexingKinds } from '#base/wire/reserved-keys.ts';
 import { indexGet } from '#cluster/catalog/index/query-index.ts';
 import {
@@ -80,10 +79,7 @@ export function openStoredResults(catalogPath: string, readPack: ReadPack): Stor
     }
   }
 
-  function pin(cid: CidText): PinRecord | null {
-    const found = pinsGet(db, { cid });
-    return found !== null && isPackPin(found) ? null : found;
-  }
+  const pin = (cid: CidText): PinRecord | null => pinsGet(db, { cid, ofUsers: true });
 
   return {
     pin,

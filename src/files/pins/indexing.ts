@@ -1,7 +1,6 @@
 /** Asks for pins to be indexed for search. */
 import type { Ms } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
-import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import { commit } from '#cluster/replica/commit.ts';
 import { requestIndexing } from '#search/plan/rows.ts';
@@ -29,12 +28,11 @@ export async function reindex(
   const how = latestRead(timeoutMs);
   const page: { pins: readonly PinRecord[]; next: string | null } =
     cid === undefined
-      ? (await deps.query('pins.list', { after, limit: reindexedAtOnce }, how)).value
-      : { pins: [await existingPinRecord(deps, cid, how)], next: null };
+      ? (await deps.query('pins.list', { after, limit: reindexedAtOnce, ofUsers: true }, how)).value
+      : { pins: [await existingPinRecord(deps, cid, how, { ofUsers: true })], next: null };
   const cids = cid === undefined ? page.pins.map((pin) => pin.cid) : [];
   const withheld = new Set((await deps.query('pins.unindexed', { cids }, localRead)).value);
-  const pins = page.pins.filter((pin) => !isPackPin(pin) && !withheld.has(pin.cid));
-  if (cid !== undefined && pins.length === 0) throw new AgentError('not-found', `no pin ${cid}`);
+  const pins = page.pins.filter((pin) => !withheld.has(pin.cid));
   const commands = pins.map((pin) => requestIndexing(pin.cid, true));
   return commit(
     (command) => deps.propose(command, { idempotency: null, timeoutMs }),

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { PeerId } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
 import { pagesOf } from '#base/system/pages.ts';
-import { isPackPin, pinKindOf } from '#base/wire/files/pin-kind.ts';
+import { pinKindOf } from '#base/wire/files/pin-kind.ts';
 import { matches as isAllowed, type Tagged } from '#base/wire/files/pin-rule.ts';
 import { showGiven } from '#cluster/catalog/pins/given-cid.ts';
 import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
@@ -66,7 +66,6 @@ const matches = (
   { state, label = [], node }: PinFilter,
   members: Members,
 ): boolean =>
-  !isPackPin(pin) &&
   (state === undefined || hasState(pin, state, members)) &&
   [label].flat().every((each) => hasLabel(pin, each)) &&
   (node === undefined || pin.copies.some((copy) => copy.node === node || copy.peerId === node));
@@ -85,7 +84,7 @@ export async function listPins(
   deps: PinDeps,
   { after, limit, ...filter }: PinFilter & { after?: string | null | undefined; limit: number },
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
-  let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
+  const size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
   const members = filter.state === 'outside-rule' ? await deps.stores().taggedMembers() : [];
   const part = filter.name?.toLowerCase();
   const pins: ShownPin[] = [];
@@ -96,8 +95,6 @@ export async function listPins(
     pins.push(...(part === undefined ? matching : await namedLike(deps, matching, part)));
     next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
     if (next === null || pins.length >= limit) break;
-    // The page had pins of packs. Larger ones reach the end of a long run of them.
-    size = Math.max(size, Math.min(scannedPageSize, 2 * size));
   }
   return { pins: pins.slice(0, limit), next };
 }
@@ -117,8 +114,9 @@ export async function existingPinRecord(
   deps: PinDeps,
   text: string,
   how: Reading = localRead,
+  { ofUsers = false } = {},
 ): Promise<PinRecord> {
-  const read = async (cid: string) => (await deps.query('pins.get', { cid }, how)).value;
+  const read = async (cid: string) => (await deps.query('pins.get', { cid, ofUsers }, how)).value;
   const { cid, result } = await followingName(deps, text, read, { hasMissed: isNull, how });
   if (result === null) throw new AgentError('not-found', `no pin ${cid}`);
   return result;

@@ -41,8 +41,11 @@ export function createRowReader(catalog: Pick<CatalogStore, 'query' | 'appliedIn
       if (ids.length === 0) return [];
       return (await query('index.getMany', args)).entries as (Row<Kind> | null)[];
     },
-    pins: async (cids: readonly CidText[]): Promise<(PinRecord | null)[]> =>
-      cids.length === 0 ? [] : (await query('pins.getMany', { cids })).pins,
+    pins: async (
+      cids: readonly CidText[],
+      { ofUsers = false } = {},
+    ): Promise<(PinRecord | null)[]> =>
+      cids.length === 0 ? [] : (await query('pins.getMany', { cids, ofUsers })).pins,
   };
 }
 export type RowReader = ReturnType<typeof createRowReader>;

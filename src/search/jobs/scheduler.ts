@@ -5,7 +5,6 @@
 import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '#base/wire/cluster/command.ts';
-import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import type { IndexerAnswer } from '#base/wire/search/indexer-message.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import {
@@ -111,14 +110,13 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   }
 
   async function statesOf(cids: readonly CidText[]): Promise<(cid: CidText) => PinState> {
-    const pins = await reader.pins(cids);
+    const pins = await reader.pins(cids, { ofUsers: true });
     const markers = await reader.rows('pin', cids);
     const embeds = await reader.rows('embed', cids);
     const places = new Map(cids.map((cid, at) => [cid, at]));
     return (cid) => {
       const at = places.get(cid) ?? -1;
-      const pin = pins[at];
-      const holders = pin && !isPackPin(pin) ? pin.allocation.peers : null;
+      const holders = pins[at]?.allocation.peers ?? null;
       return { holders, marker: markers[at] ?? null, embed: embeds[at] ?? null };
     };
   }

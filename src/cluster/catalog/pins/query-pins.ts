@@ -52,6 +52,9 @@ export function mayDrop(pin: PinRecord, peer: PeerId): boolean {
 
 const columns = `*, ${pinSizeSql} AS size`;
 const cid = z.string().min(1).max(128);
+/** With true, a query leaves out the pins of packs, which users neither see nor count. */
+const ofUsers = z.boolean().optional();
+const onlyUsers = (isAsked = false): string => (isAsked ? `AND NOT (${isPackPinSql})` : '');
 
 function pinRecord(raw: Record<string, unknown>): PinRecord {
   const row = raw as PinRow & { size: number | null };
@@ -83,8 +86,9 @@ export const pinsList = defineQuery(
   z.object({
     ...pageArgs,
     state: z.enum(['all', 'below-min', 'below-max', 'above-max']).default('all'),
+    ofUsers,
   }),
-  (db, { after, limit, state }) => {
+  (db, { after, limit, state, ofUsers }) => {
     const condition = {
       all: '',
       'below-min': 'AND copies < copies_min',
@@ -93,7 +97,8 @@ export const pinsList = defineQuery(
     }[state];
     const { items, next } = pageOfRows(
       db,
-      `SELECT ${columns} FROM pins WHERE cid > ? ${condition} ORDER BY cid LIMIT ?`,
+      `SELECT ${columns} FROM pins WHERE cid > ? ${condition} ${onlyUsers(ofUsers)}
+       ORDER BY cid LIMIT ?`,
       { args: [after ?? ''], limit, item: pinRecord, keyOf: (pin) => pin.cid },
     );
     return { pins: items, next };
@@ -122,18 +127,22 @@ export const pinsPacks = defineQuery(
   },
 );
 
-function pinOf(db: DatabaseSync, wanted: CidText): PinRecord | null {
-  const row = statement(db, `SELECT ${columns} FROM pins WHERE cid = ?`).get(wanted);
+function pinOf(db: DatabaseSync, wanted: CidText, ofUsers?: boolean): PinRecord | null {
+  const row = statement(db, `SELECT ${columns} FROM pins WHERE cid = ? ${onlyUsers(ofUsers)}`).get(
+    wanted,
+  );
   return row === undefined ? null : pinRecord(row);
 }
 
 /** The pin, or null. */
-export const pinsGet = defineQuery(z.object({ cid }), (db, args) => pinOf(db, args.cid));
+export const pinsGet = defineQuery(z.object({ cid, ofUsers }), (db, args) =>
+  pinOf(db, args.cid, args.ofUsers),
+);
 
 /** One item per asked CID, in the order asked; null where there is no pin. */
 export const pinsGetMany = defineQuery(
-  z.object({ cids: z.array(cid).max(pageLimitMax) }),
-  (db, args) => ({ pins: args.cids.map((one) => pinOf(db, one)) }),
+  z.object({ cids: z.array(cid).max(pageLimitMax), ofUsers }),
+  (db, args) => ({ pins: args.cids.map((one) => pinOf(db, one, args.ofUsers)) }),
 );
 
 /** Pins that have expired at `atMs`, oldest first. */

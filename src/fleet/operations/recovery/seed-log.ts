@@ -7,7 +7,6 @@ import type { EpochId, LogIndex, Ms } from '#base/brand.ts';
 import { pagesOf } from '#base/system/pages.ts';
 import { timeText } from '#base/system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '#base/wire/cluster/member.ts';
-import { isPackPin } from '#base/wire/files/pin-kind.ts';
 import type { NameRecord } from '#cluster/catalog/names/names.ts';
 import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
 import type { RestoreFixup } from '#cluster/catalog/restore-fixup.ts';
@@ -20,7 +19,7 @@ import { neededSeedOf } from './s3-keys.ts';
 async function pinsInCatalog(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
   const pages = pagesOf(
-    async (after) => (await catalog.query('pins.list', { after, limit: 500 })).value,
+    async (after) => (await catalog.query('pins.list', { after, limit: 500, ofUsers: true })).value,
   );
   for await (const page of pages) pins.push(...page.pins);
   return pins;
@@ -109,7 +108,7 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     at = index;
     await catalog.checkpoint();
     await catalog.verify();
-    const pins = (await pinsInCatalog(catalog)).filter((pin) => !isPackPin(pin));
+    const pins = await pinsInCatalog(catalog);
     const pinNames = new Map(pins.map(({ cid, name }) => [cid, name]));
     const names = await namesIn(catalog);
     const neededSeed = await neededSeedOf(

@@ -26,6 +26,20 @@ describe('pins', () => {
     expect(ask(db, 'pins.get', { cid: c1 })).toBeNull();
   });
 
+  test("a query for users' pins leaves out those of packs", () => {
+    const { db, run } = createBench();
+    const cids = [c1, cidOf(2)];
+    run({ ...pin(c1), name: '$bw/pack/source' });
+    run(pin(cidOf(2)));
+    const ofUsers = true;
+    expect(ask(db, 'pins.list', {})).toHaveProperty('pins.length', 2);
+    expect(ask(db, 'pins.list', { ofUsers, limit: 1 })).toMatchObject({ pins: [{ cid: cids[1] }] });
+    expect(ask(db, 'pins.get', { cid: c1, ofUsers })).toBeNull();
+    expect(ask(db, 'pins.getMany', { cids, ofUsers })).toMatchObject({
+      pins: [null, { cid: cids[1] }],
+    });
+  });
+
   test('a change keeps the fields that it leaves out', () => {
     const { db, run, catalog } = createBench();
     const pinNow = () => ask(db, 'pins.get', { cid: c1 });
