@@ -257,6 +257,19 @@ test('an import from another folder begins with #, and no other does', () => {
   expect(wrong).toEqual([]);
 });
 
+test('no exported type name stands for two things within a folder', () => {
+  const exported = sources
+    .filter(({ path }) => !path.includes('/generated/'))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/^export (?:type|interface|class) (\w+)/gm)].map(([, name]) => ({
+        name,
+        path,
+      })),
+    );
+  const byName = Map.groupBy(exported, ({ name, path }) => `${folderOf(path)} ${name}`);
+  expect([...byName.values()].filter(({ length }) => length > 1)).toEqual([]);
+});
+
 test('the simulator runs only pure code', () => {
   const wrong = filesBelow(join(root, 'test/sim'))
     .filter((path) => !path.endsWith('.test.ts'))

@@ -11,7 +11,7 @@ import type { DaemonType } from '#base/wire/enums.ts';
 import type { DaemonClient, Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';
-import type { Ask, Cause } from './supervise/api.ts';
+import type { Cause, DaemonAction } from './supervise/api.ts';
 import type { DaemonTimeouts } from './timeouts.ts';
 
 /** The context passed to an adapter. Its ports are already chosen and free. */
@@ -194,7 +194,7 @@ export interface Daemon {
    * `daemon-external`, `daemon-off` or `cooling-down`. The agent gives a `reason` for its own.
    */
   ask(
-    what: Ask,
+    what: DaemonAction,
     options: { readonly force: boolean; readonly timeoutMs: Ms; readonly reason?: string },
   ): Promise<DaemonView>;
   setAutoHeal(on: boolean): Promise<DaemonView>;

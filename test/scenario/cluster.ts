@@ -15,11 +15,11 @@ import { type Entry, makeEntry } from '#base/wire/cluster/entry.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import { type Role, rankOf, rightsOf, roles } from '#base/wire/cluster/member.ts';
 import type {
+  CommandCheck,
   Consensus,
   ConsensusEvent,
   Event,
   HardState,
-  Objection,
   Outcome,
   PersistJob,
   ReadOutcome,
@@ -72,7 +72,7 @@ export interface ClusterOptions {
   readonly timing?: Partial<Timing>;
   readonly trailing?: number;
   readonly seed?: number;
-  readonly objection?: Objection;
+  readonly objection?: CommandCheck;
   /** Slowest and fastest clock; the nodes alternate between them. */
   readonly rates?: readonly [number, number];
   readonly watch?: (node: SimNode, fact: ConsensusEvent) => void;

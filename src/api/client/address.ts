@@ -14,7 +14,7 @@ const idleMs = 4000;
 /** How far an exchange has come. Nothing is sent before it is `connected`. */
 export type ConnectionStage = 'connecting' | 'handshake' | 'connected';
 
-export interface Exchange {
+export interface SentRequest {
   readonly response: Promise<IncomingMessage>;
   stage(): ConnectionStage;
   /** What the caller's own upload stream threw, if it did. */
@@ -25,7 +25,7 @@ export type ProbeResult = 'ok' | 'not-ready' | 'silent' | 'failed';
 
 export interface Address {
   readonly url: string;
-  send(request: Request, signal: AbortSignal): Exchange;
+  send(request: Request, signal: AbortSignal): SentRequest;
   /** Whether a connection to it was ever made. */
   wasReached(): boolean;
   /** Calls that probe at the same time share one request. */
@@ -79,7 +79,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   let wasReached = false;
   const probes = new Map<string, Promise<ProbeResult>>();
 
-  function send(asked: Request, signal: AbortSignal): Exchange {
+  function send(asked: Request, signal: AbortSignal): SentRequest {
     let stage: ConnectionStage = 'connecting';
     let failure: { thrown: unknown } | null = null;
     const sent = request(url, {

@@ -21,9 +21,9 @@ const pinsAtOnce = 8;
 const doctorMsMax = 5000;
 const pathsShownMax = 5;
 
-export type ListedPin = Pick<FilePage['pins'][number], 'cid' | 'given' | 'name'>;
+export type NamedPin = Pick<FilePage['pins'][number], 'cid' | 'given' | 'name'>;
 
-export interface MalformedPin extends ListedPin {
+export interface MalformedPin extends NamedPin {
   readonly dag: MendedDag;
 }
 
@@ -34,7 +34,7 @@ export interface Scan {
 
 export async function scanPins(
   client: Client,
-  pins: readonly ListedPin[],
+  pins: readonly NamedPin[],
   signal?: AbortSignal,
 ): Promise<Scan> {
   const scan: Scan = { malformed: [], failed: [] };
@@ -72,7 +72,7 @@ export interface Uses {
   readonly isUsers: boolean;
 }
 
-export function usesOf({ cid }: ListedPin, histories: readonly NameHistory[]): Uses {
+export function usesOf({ cid }: NamedPin, histories: readonly NameHistory[]): Uses {
   const isNames = ({ versions }: NameHistory): boolean =>
     versions.some((version) => version.cid === cid && version.pin === 'name');
   return {

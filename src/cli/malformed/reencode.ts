@@ -19,8 +19,8 @@ import { exitCodes } from '../exit-code.ts';
 import { withPinResolved } from '../pin-name.ts';
 import { clean } from '../table.ts';
 import {
-  type ListedPin,
   type MalformedPin,
+  type NamedPin,
   ownHistories,
   pinsPerPage,
   type Scan,
@@ -81,7 +81,7 @@ async function moveName(client: Client, history: NameHistory, dag: MendedDag, in
   await client.addNameContent({ name, expectedVersion, keep, index, body: carOf(dag) });
 }
 
-async function* pagesToScan({ client, args: [given] }: Context): AsyncGenerator<ListedPin[]> {
+async function* pagesToScan({ client, args: [given] }: Context): AsyncGenerator<NamedPin[]> {
   if (given !== undefined) {
     yield [await client.getPin({ cid: cidOrName(await withPinResolved(client, given)) })];
     return;

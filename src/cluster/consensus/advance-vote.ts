@@ -12,7 +12,7 @@
 
 import { assert } from '#base/assert.ts';
 import type { PeerId, Term } from '#base/brand.ts';
-import type { Release } from '#base/wire/cluster/consensus-message.ts';
+import type { LeaseRelease } from '#base/wire/cluster/consensus-message.ts';
 import type { HardState } from './api.ts';
 import type { Campaign } from './ballot.ts';
 import { verdict } from './quorum.ts';
@@ -28,7 +28,7 @@ export interface AdvanceVote {
 /** The job id of an advance vote that was restored from disk. */
 const ofPastLife = 0;
 
-export const releaseOf = (leader: PeerId, term: Term): Release => ({ leader, term });
+export const releaseOf = (leader: PeerId, term: Term): LeaseRelease => ({ leader, term });
 
 /** Updates and persists the hard state, including any advance vote. Returns the persist job. */
 export function saveHardState(core: RaftState, change: Partial<HardState>): number {
@@ -103,7 +103,7 @@ export function enterTerm(
 }
 
 /** The pre-vote that was won for this particular transfer, or null. */
-function preparedFor({ election }: RaftState, { leader, term }: Release): Campaign | null {
+function preparedFor({ election }: RaftState, { leader, term }: LeaseRelease): Campaign | null {
   const { prepared } = election;
   return prepared?.release?.leader === leader && prepared.release.term === term ? prepared : null;
 }
@@ -113,7 +113,7 @@ function preparedFor({ election }: RaftState, { leader, term }: Release): Campai
  * the pre-vote without an advance vote may have given the next term to the target of a failed
  * transfer.
  */
-export function termOfTransfer(core: RaftState, transfer: Release): Term {
+export function termOfTransfer(core: RaftState, transfer: LeaseRelease): Term {
   const prepared = preparedFor(core, transfer);
   const hasAdvanceVote = (peer: PeerId): boolean =>
     peer === core.id || !!prepared?.advanceVotes.has(peer);
@@ -122,7 +122,11 @@ export function termOfTransfer(core: RaftState, transfer: Release): Term {
 }
 
 /** Counts the advance votes for this particular transfer as votes. */
-export function countAdvanceVotes(core: RaftState, campaign: Campaign, transfer: Release): void {
+export function countAdvanceVotes(
+  core: RaftState,
+  campaign: Campaign,
+  transfer: LeaseRelease,
+): void {
   const prepared = preparedFor(core, transfer);
   // The leader vouches for the target's log only with respect to its own term.
   if (prepared?.term !== campaign.term || campaign.term !== transfer.term + 1) return;

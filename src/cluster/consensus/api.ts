@@ -272,7 +272,7 @@ export interface ConsensusOptions {
   readonly limits?: Limits;
   /** The newest state version that this build understands. @default stateVersionKnown */
   readonly stateVersion?: number;
-  readonly objection?: Objection;
+  readonly objection?: CommandCheck;
 }
 
 /** What is kept in memory behind the fsynced catalog, so that slow followers need no snapshot. */
@@ -313,7 +313,7 @@ export type Refusal = Extract<
 >;
 
 /** The leader calls this before it appends a command; null accepts the command. */
-export type Objection = (
+export type CommandCheck = (
   command: Uint8Array,
   now: Now,
 ) => { readonly code: Refusal; readonly detail: string } | null;

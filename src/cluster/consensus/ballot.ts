@@ -5,7 +5,11 @@
  * no pre-vote of its own, at or after the veto, within two round trips.
  */
 import type { EpochId, Ms, PeerId, Term } from '#base/brand.ts';
-import type { PreVoteReply, Release, VoteReply } from '#base/wire/cluster/consensus-message.ts';
+import type {
+  LeaseRelease,
+  PreVoteReply,
+  VoteReply,
+} from '#base/wire/cluster/consensus-message.ts';
 import type { Ballot, Configuration } from './api.ts';
 import { type VoteVerdict, verdict, votersOf } from './quorum.ts';
 import type { RaftState } from './state.ts';
@@ -26,7 +30,7 @@ export interface Campaign {
   readonly startedMs: Ms;
   readonly lastTerm: Term;
   readonly lastIndex: number;
-  readonly release: Release | null;
+  readonly release: LeaseRelease | null;
   /**
    * The configuration when the campaign began. The log may gain other voters while the ballot is
    * open, and a majority of those need not overlap the majority of another leader.

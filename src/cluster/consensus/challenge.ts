@@ -6,7 +6,7 @@
  * know it.
  */
 import type { Ms, PeerId } from '#base/brand.ts';
-import type { Release } from '#base/wire/cluster/consensus-message.ts';
+import type { LeaseRelease } from '#base/wire/cluster/consensus-message.ts';
 import type { Entry } from '#base/wire/cluster/entry.ts';
 import { decode as decodeCbor } from '#base/wire/encoding/cbor.ts';
 import type { ConsensusOptions } from './api.ts';
@@ -147,7 +147,7 @@ function readOpening(challenge: Challenge, entry: Entry, nowMs: Ms): void {
 }
 
 /** A majority would vote for this node: notify the leader that it can transfer. */
-export function onConsentedPreVoteWon(core: RaftState, consent: Release): void {
+export function onConsentedPreVoteWon(core: RaftState, consent: LeaseRelease): void {
   if (core.leader !== consent.leader || core.hard.term !== consent.term) return;
   core.challenge.won = !core.challenge.invited;
   send(core, consent.leader, { type: 'takeover', ...header(core), phase: 'ready' });

@@ -7,7 +7,11 @@
  */
 
 import type { Ms, PeerId } from '#base/brand.ts';
-import type { PreVoteReply, Release, VoteReply } from '#base/wire/cluster/consensus-message.ts';
+import type {
+  LeaseRelease,
+  PreVoteReply,
+  VoteReply,
+} from '#base/wire/cluster/consensus-message.ts';
 import type { StateReason } from '#base/wording/election-text.ts';
 import {
   castAdvanceVote,
@@ -47,7 +51,7 @@ import { promiseLengthMs } from './timing.ts';
 export const never = Number.POSITIVE_INFINITY;
 
 /** This node's promises bind its own vote, as they bind any voter's. */
-function isBoundItself(core: RaftState, release: Release | null): boolean {
+function isBoundItself(core: RaftState, release: LeaseRelease | null): boolean {
   return core.promises
     .running(core.id, release, core.now.monoMs)
     .some((item) => !item.leader || !isGone(core.links, item.leader, core.rttMs, core.now.monoMs));
@@ -56,7 +60,7 @@ function isBoundItself(core: RaftState, release: Release | null): boolean {
 function newCampaign(
   core: RaftState,
   kind: Campaign['kind'],
-  release: Release | null,
+  release: LeaseRelease | null,
   selfJob: number,
 ): Campaign {
   core.election.round += 1;
@@ -99,7 +103,7 @@ function grantSelf(core: RaftState, campaign: Campaign): void {
 export function startPreVote(
   core: RaftState,
   reason: StateReason,
-  consent: Release | null = null,
+  consent: LeaseRelease | null = null,
 ): void {
   core.election.retryAtMs = never;
   if (cannotLead(core) || core.lead) return;
@@ -150,7 +154,7 @@ function ballotEndMs(core: RaftState): Ms {
 }
 
 /** The real vote, in a new term; `transfer` when the leader asked for it. */
-export function startVote(core: RaftState, transfer: Release | null): void {
+export function startVote(core: RaftState, transfer: LeaseRelease | null): void {
   if (cannotLead(core) || core.lead) return;
   if (isBoundItself(core, transfer)) {
     core.election.retryAtMs = core.now.monoMs + 2 * pauseMs(core);

@@ -17,7 +17,7 @@ export interface Link {
   apart: boolean;
 }
 
-export type Links = Map<PeerId, Link>;
+export type LinkStates = Map<PeerId, Link>;
 
 export type LinkChange = 'opened' | 'closed' | 'listening' | 'redial-failed';
 
@@ -25,7 +25,7 @@ export type LinkChange = 'opened' | 'closed' | 'listening' | 'redial-failed';
 const linksMax = 2048;
 const waitMsMin = 50;
 
-export function onLinkChange(links: Links, peer: PeerId, change: LinkChange, nowMs: Ms): void {
+export function onLinkChange(links: LinkStates, peer: PeerId, change: LinkChange, nowMs: Ms): void {
   const link = links.get(peer);
   if (!link) {
     if (links.size >= linksMax && !forgetOldest(links)) return;
@@ -49,7 +49,7 @@ export function onLinkChange(links: Links, peer: PeerId, change: LinkChange, now
 }
 
 /** Evicts the link that closed first. Returns false if all are open. */
-function forgetOldest(links: Links): boolean {
+function forgetOldest(links: LinkStates): boolean {
   let oldest: [PeerId, Link] | null = null;
   for (const one of links)
     if (!one[1].open && one[1].closedAtMs < (oldest?.[1].closedAtMs ?? Infinity)) oldest = one;
@@ -57,13 +57,13 @@ function forgetOldest(links: Links): boolean {
 }
 
 /** Records whether the peer's last message showed a mismatch. */
-export function noteApart(links: Links, peer: PeerId, apart: boolean): void {
+export function noteApart(links: LinkStates, peer: PeerId, apart: boolean): void {
   const link = links.get(peer);
   if (link) link.apart = apart;
 }
 
 /** When the link will count as gone; null if it is open, unknown or listening. */
-export function goneAtMs(links: Links, peer: PeerId, rttMs: Ms): Ms | null {
+export function goneAtMs(links: LinkStates, peer: PeerId, rttMs: Ms): Ms | null {
   const link = links.get(peer);
   if (!link || link.open) return null;
   if (link.redialsFailed >= redialsMax) return link.closedAtMs;
@@ -71,7 +71,7 @@ export function goneAtMs(links: Links, peer: PeerId, rttMs: Ms): Ms | null {
   return link.closedAtMs + Math.max(waitMsMin, 4 * rttMs);
 }
 
-export function isGone(links: Links, peer: PeerId, rttMs: Ms, nowMs: Ms): boolean {
+export function isGone(links: LinkStates, peer: PeerId, rttMs: Ms, nowMs: Ms): boolean {
   const at = goneAtMs(links, peer, rttMs);
   return at !== null && nowMs >= at;
 }

@@ -5,7 +5,7 @@
  * that length, which no closed link releases.
  */
 import type { Ms, PeerId, Term } from '#base/brand.ts';
-import type { Release } from '#base/wire/cluster/consensus-message.ts';
+import type { LeaseRelease } from '#base/wire/cluster/consensus-message.ts';
 
 export interface Promised {
   /** Null for an anonymous promise, such as one from before a restart. */
@@ -51,7 +51,7 @@ export class PromiseTable {
   }
 
   /** The unexpired promises that block `candidate`, except the one that `release` lifts. */
-  running(candidate: PeerId, release: Release | null, nowMs: Ms): Promised[] {
+  running(candidate: PeerId, release: LeaseRelease | null, nowMs: Ms): Promised[] {
     return this.#list.filter(
       (promise) =>
         promise.untilMs > nowMs &&
@@ -61,7 +61,7 @@ export class PromiseTable {
   }
 
   /** How much of the longest of them remains. */
-  remainingMs(candidate: PeerId, release: Release | null, nowMs: Ms): Ms {
+  remainingMs(candidate: PeerId, release: LeaseRelease | null, nowMs: Ms): Ms {
     let longest = 0;
     for (const promise of this.running(candidate, release, nowMs))
       longest = Math.max(longest, promise.untilMs - nowMs);

@@ -23,7 +23,7 @@ import type { Challenge } from './challenge.ts';
 import type { PendingProposals } from './forward.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LearnerState } from './learner.ts';
-import type { Links } from './links.ts';
+import type { LinkStates } from './links.ts';
 import { type Base, emptyBase, Log } from './log.ts';
 import type { LogRetention } from './log-retention.ts';
 import { Output } from './output.ts';
@@ -71,7 +71,7 @@ export interface RaftState {
   readonly id: PeerId;
   readonly log: Log;
   readonly out: Output;
-  readonly links: Links;
+  readonly links: LinkStates;
   readonly promises: PromiseTable;
   now: Now;
   /** This node's current certificate. */

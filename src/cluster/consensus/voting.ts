@@ -5,7 +5,12 @@
  * is refused because of a promise changes nothing here, not even the term.
  */
 import type { Ms, PeerId } from '#base/brand.ts';
-import type { PreVote, Release, Vote, VoteCode } from '#base/wire/cluster/consensus-message.ts';
+import type {
+  LeaseRelease,
+  PreVote,
+  Vote,
+  VoteCode,
+} from '#base/wire/cluster/consensus-message.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import { castAdvanceVote, saveHardState } from './advance-vote.ts';
 import { askPreVotes, noteFollowed, startPreVote } from './election.ts';
@@ -23,7 +28,7 @@ function bound(
   core: RaftState,
   from: PeerId,
   shown: Certificate | null,
-  release: Release | null,
+  release: LeaseRelease | null,
   kind: 'pre-vote' | 'vote',
 ): VoteCode | null {
   if (core.broken === 'corrupt') return 'corrupt';

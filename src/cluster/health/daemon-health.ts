@@ -20,7 +20,7 @@ import {
 import { isSwitchingStore } from '#daemons/readiness.ts';
 import type { DaemonPhase } from '#daemons/supervise/api.ts';
 import type { DaemonHealth } from './monitor.ts';
-import { advanceProgress, type DaemonStats, type Progress } from './rules/daemon-score.ts';
+import { advanceProgress, type DaemonStats, type SyncProgress } from './rules/daemon-score.ts';
 import { deductions, type Finding, type ReasonCode } from './rules/score.ts';
 
 /** Whether a node of this role should have this daemon; lotus only where it is configured. */
@@ -139,7 +139,7 @@ export interface DaemonEvaluator {
 
 /** Remembers when each daemon's progress last moved, its problems began and it was restarted. */
 export function createDaemonEvaluator(): DaemonEvaluator {
-  const progresses = new Map<DaemonType, Progress>();
+  const progresses = new Map<DaemonType, SyncProgress>();
   const problemsSinceMs = new Map<DaemonType, ReadonlyMap<string, Ms>>();
   const settledAtMs = new Map<DaemonType, Ms>();
 
@@ -159,7 +159,7 @@ export function createDaemonEvaluator(): DaemonEvaluator {
     return findings;
   }
 
-  function progressOf(view: DaemonView, nowMs: Ms): Progress | null {
+  function progressOf(view: DaemonView, nowMs: Ms): SyncProgress | null {
     const { finding, type } = view;
     const phase = phases.find((one) => one === finding?.facts.phase);
     if (

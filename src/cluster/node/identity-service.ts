@@ -29,14 +29,14 @@ import { type PublicAuthority, writeAuthority, writeCertificate } from '../trust
 import type { RefusalLog } from '../trust/refusal-log.ts';
 import { kidOf } from '../trust/signatures.ts';
 import type { TrustAnchors } from '../trust/trust-anchors.ts';
-import type { Identity } from './node-identity.ts';
+import type { CertifiedIdentity } from './node-identity.ts';
 
 const readTimeoutMs = 10_000;
 const transferTimeoutMs = 2000;
 /** The stagger between members that ask a new CA for a certificate. */
 const renewalSpreadMs = 20;
 
-export interface IdentityServiceDeps extends Identity {
+export interface IdentityServiceDeps extends CertifiedIdentity {
   readonly config: Config;
   readonly dir: string;
   readonly clock: Clock;

@@ -27,7 +27,7 @@ import { type KeyRing, openKeyRing } from '../trust/network-key-ring.ts';
 import { openVerifier, type Verifier, type VerifierDeps } from '../trust/verifier.ts';
 import { checkRole } from './start-plan.ts';
 
-export interface Identity {
+export interface CertifiedIdentity {
   readonly trust: Verifier;
   readonly credentials: Credentials;
   readonly mesh: Mesh;
@@ -79,7 +79,7 @@ function lackOfCredentials({ path, node }: DataFolder): AgentError {
 }
 
 /** Creates the mesh but does not start it. */
-export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
+export async function openIdentity(deps: IdentityDeps): Promise<CertifiedIdentity> {
   const { config, folder, clock, handlers, cluster } = deps;
   const credentials = await readCredentials(folder.path);
   if (credentials === null) throw lackOfCredentials(folder);

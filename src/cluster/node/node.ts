@@ -36,7 +36,7 @@ import { createIdentityClashMonitor, type IdentityClashMonitor } from '../trust/
 import { createRefusalLog, type RefusalLog } from '../trust/refusal-log.ts';
 import type { LastRefusal } from '../trust/verifier.ts';
 import { createIdentityService, type IdentityService } from './identity-service.ts';
-import { type Identity, openIdentity } from './node-identity.ts';
+import { type CertifiedIdentity, openIdentity } from './node-identity.ts';
 import { foundsCluster, identify, planStart, type StartPlan } from './start-plan.ts';
 
 export interface NodeDeps {
@@ -61,7 +61,7 @@ export interface NodeDeps {
 }
 
 /** A node that has started. */
-export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
+export interface Node extends Omit<CertifiedIdentity, 'credentials' | 'membership'> {
   readonly self: PeerId;
   /** The node has joined the cluster since this process started. */
   readonly isNewcomer: boolean;
@@ -104,7 +104,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   const closers: { name: string; close: () => Promise<void> | void }[] = [];
   let cluster: Identified = nowhere;
   const strays = createStrays(folder, deps.onFailure);
-  let identity: Identity | null = null;
+  let identity: CertifiedIdentity | null = null;
   let replica: Replica | null = null;
 
   const need = <T>(value: T | null, what: string): T => {
@@ -138,7 +138,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     event: deps.event,
   });
 
-  const openOwnIdentity = (): Promise<Identity> =>
+  const openOwnIdentity = (): Promise<CertifiedIdentity> =>
     openIdentity({
       ...deps,
       handlers: peers.handlers,
@@ -153,7 +153,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       reconfigure: (change, timeoutMs) => need(replica, 'consensus').reconfigure(change, timeoutMs),
     });
 
-  async function openMember(plan: StartPlan, who: Identity, signal: AbortSignal) {
+  async function openMember(plan: StartPlan, who: CertifiedIdentity, signal: AbortSignal) {
     const peersToMeet = plan.type === 'join' ? plan.peers : config.peers;
     const find = () => who.membership.findCluster(peersToMeet, signal);
     const member = await identify(plan, config.nodeId, find);
@@ -177,7 +177,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   }
 
   async function startReplica(
-    who: Identity,
+    who: CertifiedIdentity,
     stores: Stores,
     member: MemberFile,
     identityService: IdentityService,
@@ -227,7 +227,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       .catch((error: unknown) => deps.onFailure('node.json could not be written', error));
   }
 
-  async function admit(member: MemberFile, who: Identity, signal: AbortSignal) {
+  async function admit(member: MemberFile, who: CertifiedIdentity, signal: AbortSignal) {
     const self = who.mesh.peerId;
     const inside = who.directory.configuration().members.find((one) => one.peerId === self);
     const record = inside ?? (await who.membership.join(signal));
@@ -239,7 +239,11 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return next;
   }
 
-  function watchRemoval(who: Identity, made: Replica, { epoch }: MemberFile): RemovalWatch {
+  function watchRemoval(
+    who: CertifiedIdentity,
+    made: Replica,
+    { epoch }: MemberFile,
+  ): RemovalWatch {
     const watch = createRemovalWatch({ ...deps, ...who, peers, epoch, replica: made });
     const rounds = createReconcileLoop({
       name: 'check-own-membership',

@@ -9,7 +9,7 @@ import { unknownCopyText } from '#base/wording/copy-text.ts';
 import { daemonTitle } from '#base/wording/daemon-text.ts';
 import { plural } from '#base/words.ts';
 import type { Facts, Gone, Holding, Voter } from './facts.ts';
-import { type Outcome, outcomeOf, pinsOf } from './outcome.ts';
+import { outcomeOf, type Prediction, pinsOf } from './outcome.ts';
 import { shortagesOf, shortageText, type WriteFacts } from './writes.ts';
 
 export interface Objection {
@@ -35,7 +35,7 @@ export interface SoleState {
 }
 
 /** What the leader has found out about the copies of the member. */
-export interface Copies {
+export interface StopFindings {
   /**
    * Its pins, each with the copies that it needs elsewhere as its `min`. null until the leader has
    * the member's full report.
@@ -56,7 +56,7 @@ export interface StopQuestion {
   readonly isMember: boolean;
   /** The facts of the election, from the leader's view. */
   readonly facts: Facts;
-  readonly copies: Copies;
+  readonly copies: StopFindings;
   /** Left out if the asker accepts that writes fail. */
   readonly writes?: WriteFacts | undefined;
   readonly nameOf: (peer: PeerId) => string;
@@ -75,7 +75,7 @@ export function soleStateText({ name, cid }: SoleState): string {
   );
 }
 
-function quorumText({ facts, nameOf }: StopQuestion, { voting }: Outcome): string {
+function quorumText({ facts, nameOf }: StopQuestion, { voting }: Prediction): string {
   const { voters } = facts.halves;
   const left = voters.filter((voter) => voting.includes(voter)).length;
   const quorum = Math.floor(voters.length / 2) + 1;
@@ -85,7 +85,7 @@ function quorumText({ facts, nameOf }: StopQuestion, { voting }: Outcome): strin
   return `no leader would reach a majority: there is no link between ${pairs.join(', ')}`;
 }
 
-function objectionsOfVoters(question: StopQuestion, outcome: Outcome): Objection[] {
+function objectionsOfVoters(question: StopQuestion, outcome: Prediction): Objection[] {
   const { peer, facts } = question;
   const { halves, cuts } = facts;
   const objections: Objection[] = [];
@@ -108,7 +108,7 @@ function riskText(risky: readonly Holding[], bound = 0): string {
   return `${plural(count, 'pin')} would fall below the minimum: ${shown.join(', ')}${rules}`;
 }
 
-function objectionsOfCopies(copies: Copies, { belowMin }: Outcome): Objection[] {
+function objectionsOfCopies(copies: StopFindings, { belowMin }: Prediction): Objection[] {
   const { held, bound, unproved, soleStates = [] } = copies;
   const objections: Objection[] = [];
   if (held === null) {

@@ -20,7 +20,7 @@ export interface EndedService {
   readonly others: readonly Service[];
 }
 
-export interface Outcome<H extends Holding = Holding> {
+export interface Prediction<H extends Holding = Holding> {
   /** The voters that stay and take part in decisions. */
   readonly voting: readonly PeerId[];
   /** Whether one of them has links to a majority. */
@@ -36,7 +36,7 @@ export interface Outcome<H extends Holding = Holding> {
   readonly endedServices: readonly EndedService[];
 }
 
-type Election = Omit<Outcome, 'belowMin' | 'endedServices'>;
+type Election = Omit<Prediction, 'belowMin' | 'endedServices'>;
 
 /** A leader that keeps its majority stays. Otherwise the best fit voter wins, or the best unfit. */
 function electionWithout(facts: Facts, agents: ReadonlySet<PeerId>): Election {
@@ -83,7 +83,7 @@ function servicesEndedBy(gone: readonly Gone[], services: readonly Service[]): E
 export function outcomeOf<H extends Holding>(
   facts: Facts & { readonly holdings: readonly H[] },
   gone: readonly Gone[],
-): Outcome<H> {
+): Prediction<H> {
   const agents = new Set(
     gone.filter(({ part }) => part === 'machine' || part === 'agent').map(({ peer }) => peer),
   );

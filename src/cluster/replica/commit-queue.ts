@@ -20,7 +20,7 @@ interface Queue {
   restedMs: Ms;
 }
 
-export interface QueuedChange {
+export interface QueuedCommit {
   /** Stands for this node. */
   readonly node: object;
   /** What the changes have in common, for the text of a refusal. Each has a queue of its own. */
@@ -33,7 +33,7 @@ const queuesOfNodes = new WeakMap<object, Map<string, Queue>>();
 
 /** Like `commit`. */
 export async function commitInOrder<T>(
-  { node, subject, timeoutMs }: QueuedChange,
+  { node, subject, timeoutMs }: QueuedCommit,
   propose: Propose,
   plan: (attempt: number) => Promise<Plan<T>>,
 ): Promise<T> {

@@ -17,14 +17,14 @@ const ifPossibleMsMax: Ms = 1000;
 export type Consistency = 'local' | 'linearizable';
 
 /** Whether a read that can't be confirmed fails, or is answered from the local copy. */
-export type Need = 'required' | 'if-possible';
+export type ConfirmationNeed = 'required' | 'if-possible';
 
 /**
  * Resolves with whether the leader has confirmed the local copy. A node whose setting `consistency`
  * is `local` lowers each need by one step, unless the caller has `asked` for `linearizable`.
  */
 export type Confirm = (
-  need: Need,
+  need: ConfirmationNeed,
   asked?: { readonly consistency?: Consistency | undefined; readonly timeoutMs?: Ms | undefined },
 ) => Promise<boolean>;
 

@@ -8,7 +8,7 @@
 import type { Ms } from '#base/brand.ts';
 import { decodeEnvelope } from '#base/wire/cluster/command.ts';
 import { simpleCommandsOf } from '#base/wire/files/adds-command.ts';
-import type { Objection } from '../consensus/api.ts';
+import type { CommandCheck } from '../consensus/api.ts';
 
 /** The removals allowed per hour, or this share of all pins if that is more. */
 const removedFree = 100;
@@ -35,7 +35,7 @@ function removalsIn(data: Uint8Array): number[] {
   }
 }
 
-export function createUnpinGuard(): Objection {
+export function createUnpinGuard(): CommandCheck {
   /** The current hour, which begins with a removal. */
   let hour = { sinceMs: Number.NEGATIVE_INFINITY, removed: 0, pins: 0 };
   return (data, { monoMs }) => {

@@ -34,7 +34,7 @@ import { keysOf, writeCredentials } from './credentials.ts';
 import { adviceFor, failuresText, isPassing, type JoinFailure } from './join-failure.ts';
 import { networkKeyFile } from './network-key-ring.ts';
 import { checkRelease } from './rules/release-policy.ts';
-import { createVerifier, kidOf, type Verifier } from './signatures.ts';
+import { createVerifier, kidOf, type SignatureVerifier } from './signatures.ts';
 import { followOffer } from './succession.ts';
 
 const dialTimeoutMs: Ms = 15_000;
@@ -108,7 +108,7 @@ interface JoinSession {
   readonly mesh: Mesh;
   readonly token: JoinToken;
   /** Accepts the token's CA key and its proven successors. */
-  verifier: Verifier;
+  verifier: SignatureVerifier;
   readonly wallMs: () => Ms;
   readonly hooks: JoinHooks;
   /** The names of the masters that have answered, by address. */

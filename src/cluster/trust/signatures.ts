@@ -64,13 +64,13 @@ export interface Verified {
   readonly by: string;
 }
 
-export interface Verifier {
+export interface SignatureVerifier {
   /** Whether the signature is good, and whose it is; throws `certificate-invalid`. */
   verify(kind: StatementKind, text: string): Promise<Verified>;
 }
 
 /** Accepts the signatures of any of these public keys. */
-export async function createVerifier(trusted: readonly string[]): Promise<Verifier> {
+export async function createVerifier(trusted: readonly string[]): Promise<SignatureVerifier> {
   const keys = new Map<string, { readonly x: string; readonly key: CryptoKey }>();
   for (const x of trusted) {
     const key = await importJWK({ kty: 'OKP', crv: 'Ed25519', x }, algorithm);

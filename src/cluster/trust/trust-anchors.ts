@@ -17,7 +17,7 @@ import {
   logDecides,
   withLogged,
 } from './rules/known-keys.ts';
-import { createVerifier, kidOf, type Verifier } from './signatures.ts';
+import { createVerifier, kidOf, type SignatureVerifier } from './signatures.ts';
 import { createFollower, type Followed, followOffer } from './succession.ts';
 
 export interface TrustAnchors extends KeyOrder {
@@ -28,7 +28,7 @@ export interface TrustAnchors extends KeyOrder {
   /** The CA's state according to the log; null before the log was read. */
   followed(): Followed | null;
   /** Verifies against every key ever known, retired ones too. That proves identity, not rights. */
-  verifier(): Verifier;
+  verifier(): SignatureVerifier;
   /** The statements that lead to the newest key, for peers that know an older one. */
   chain(): readonly string[];
   follow(statements: readonly LoggedStatement[]): Promise<void>;

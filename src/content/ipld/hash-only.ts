@@ -19,7 +19,7 @@ const folderTypes = [1, 5];
 const isFolder = (cid: CID, block: Uint8Array): boolean =>
   cid.code === dagPbCode && folderTypes.includes(decodePb(block).Data?.[1] ?? 0);
 
-export interface Tree {
+export interface HashedTree {
   readonly cid: CID;
   /** The bytes of its blocks, counted as a link counts them. */
   readonly size: number;
@@ -27,7 +27,7 @@ export interface Tree {
   readonly load: BlockLoader;
 }
 
-export const treeOf = (cid: CID, block: Uint8Array, load: BlockLoader): Tree => ({
+export const treeOf = (cid: CID, block: Uint8Array, load: BlockLoader): HashedTree => ({
   cid,
   size: writtenLinksOf(cid, block).reduce((sum, { bytes }) => sum + (bytes ?? 0), block.length),
   load,
@@ -52,7 +52,7 @@ export function createHashing(shape: FileShape) {
     }
   }
 
-  return async (entries: AsyncIterable<AddEntry>): Promise<Tree> => {
+  return async (entries: AsyncIterable<AddEntry>): Promise<HashedTree> => {
     const kept = new Map<string, Uint8Array>();
     let last: Uint8Array | undefined;
     async function put(cid: CID, block: Uint8Array): Promise<void> {

@@ -21,8 +21,8 @@ import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
 import {
   createProviderLinks,
   keepLinkedMs,
-  type LinkDeps,
   type ProviderLinks,
+  type ProviderLinksDeps,
 } from './provider-links.ts';
 import type { HostHandlers } from './transport.ts';
 import { type Waiters, waitAmong } from './waiters.ts';
@@ -105,7 +105,7 @@ interface PeerState {
   isQuiet: boolean;
 }
 
-export interface ExchangeDeps extends Omit<LinkDeps, 'onSettled'> {
+export interface ExchangeDeps extends Omit<ProviderLinksDeps, 'onSettled'> {
   readonly host: ContentHost;
   readonly members: Pick<MemberFacts, 'holdersOf' | 'isRunning'>;
 }

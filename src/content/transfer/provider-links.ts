@@ -95,7 +95,7 @@ export interface ProviderLinks {
   describe(): string;
 }
 
-export interface LinkDeps {
+export interface ProviderLinksDeps {
   readonly host: Pick<
     ContentHost,
     'peerId' | 'addresses' | 'connected' | 'isIndirect' | 'dial' | 'closeIdle'
@@ -118,7 +118,7 @@ function reachOf(addresses: readonly string[]): number {
   return isPublic ? reaches.everywhere : reaches.privateNetwork;
 }
 
-export function createProviderLinks(deps: LinkDeps): ProviderLinks {
+export function createProviderLinks(deps: ProviderLinksDeps): ProviderLinks {
   const { host, monoMs } = deps;
   const links = new Map<string, Link>();
   const lanes = createSemaphore(dialsMax);

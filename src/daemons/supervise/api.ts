@@ -73,7 +73,7 @@ export interface SuperviseRecord {
   readonly lastHealMs: Ms | null;
 }
 
-export type Ask = 'start' | 'stop' | 'restart';
+export type DaemonAction = 'start' | 'stop' | 'restart';
 
 export type SuperviseEvent =
   /** The first event: the process that an earlier agent left and that is surely ours, or none. */
@@ -82,7 +82,12 @@ export type SuperviseEvent =
    * A request of an operator, or with a `reason` of the agent itself. `force` restarts a running
    * daemon and skips the cool-down.
    */
-  | { readonly type: 'ask'; readonly what: Ask; readonly force: boolean; readonly reason?: string }
+  | {
+      readonly type: 'ask';
+      readonly what: DaemonAction;
+      readonly force: boolean;
+      readonly reason?: string;
+    }
   /** The cause of the failure may be gone, so the next start need not wait for the cool-down. */
   | { readonly type: 'cause-gone' }
   | { readonly type: 'spawned'; readonly pid: number }

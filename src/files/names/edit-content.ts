@@ -82,7 +82,7 @@ async function readHead(file: AsyncIterable<Uint8Array>, bytesMax: number) {
   return { head, rest: { [Symbol.asyncIterator]: () => reader } };
 }
 
-export interface Staging {
+export interface ContentStager {
   /** Resolves once the content can be linked. */
   stage(content: EditContent): Promise<Linked>;
   /** Makes staged content an S3 object. */
@@ -94,7 +94,7 @@ export function createStaging(
   deps: NameDeps,
   stagingStore: StagingStore,
   readTarget: () => Promise<StagingTarget>,
-): Staging {
+): ContentStager {
   const blocks: Edit['blocks'] = [];
   let smallBytes = 0;
 

@@ -1,7 +1,7 @@
 /** Applies edits to the folders of a name. It reads blocks, and stores none. */
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '#base/error.ts';
-import type { Refusal } from '#base/wire/files/edit-message.ts';
+import type { EditRefusal } from '#base/wire/files/edit-message.ts';
 import { cidText, parseCid } from '#content/ipld/cid-text.ts';
 import { cidOfWalkKey } from '#content/ipld/dag-walk.ts';
 import { applyChanges } from '#content/ipld/tree-edit/changes.ts';
@@ -36,7 +36,7 @@ export async function applyToTree(
     throw new AgentError('conflict', `name ${name} points to a file, and only a folder is edited`);
   let root: Draft = first;
   let hasLoss = false;
-  const refusals: (Refusal | null)[] = [];
+  const refusals: (EditRefusal | null)[] = [];
   for (const edit of edits)
     try {
       const changed = await applyChanges(folders, root, edit.changes);

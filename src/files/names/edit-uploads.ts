@@ -6,7 +6,7 @@ import { cidText, parseCid } from '#content/ipld/cid-text.ts';
 import { type Linked, linkedOf } from '#content/ipld/tree-edit/folder-blocks.ts';
 import { blockLoader } from '../pins/references.ts';
 import type { NameDeps } from './api.ts';
-import type { Upload } from './edit/api.ts';
+import type { EditUpload } from './edit/api.ts';
 import { uploadMarginMs } from './edit/uploads.ts';
 import { addOptionsOf, type StagingStore, type StagingTarget } from './edit-content.ts';
 import type { EditDriver } from './edit-driver.ts';
@@ -37,7 +37,7 @@ export function createLeaseStaging(
   async function replicate(
     { name }: StagingTarget,
     linked: Linked,
-    upload: Pick<Upload, 'id' | 'isLeasedHere' | 'blocks'>,
+    upload: Pick<EditUpload, 'id' | 'isLeasedHere' | 'blocks'>,
   ): Promise<Linked> {
     ids.push(upload.id);
     const cid = cidText(linked.cid);

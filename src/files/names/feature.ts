@@ -16,7 +16,7 @@ import { createSettingsReader } from './edit-settings.ts';
 import type { Edits } from './edits.ts';
 import { diffOf, historyAt, historyOf, ruleConflictOf } from './history.ts';
 import { moveKey, removeKey } from './ipns/key-changes.ts';
-import type { Publication } from './ipns/publish.ts';
+import type { IpnsPublication } from './ipns/publish.ts';
 import { createIpnsSources } from './ipns/sources.ts';
 import { createNameUpkeep } from './ipns/upkeep.ts';
 import { createOldVersions } from './old-versions.ts';
@@ -110,7 +110,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     generateKey: async (caller: Rights, change: NameChange) =>
       (await records()).generateKey(deps, (await edits()).edit, caller, change),
     keys: async () => (await records()).listKeys(deps),
-    publish: needing('write', async (wanted: Publication) =>
+    publish: needing('write', async (wanted: IpnsPublication) =>
       (await records()).publishRecord(deps, wanted),
     ),
     publishedPath: async (name: string) => (await records()).publishedPath(deps, name),

@@ -27,7 +27,7 @@ const pollMs: Ms = 20;
 /** The CID of a link alone is longer than this. */
 const leafOverheadBytesMax = 24;
 
-export interface BlockIndex {
+export interface PublicBlockIndex {
   /** Indexes these roots in the background, and forgets all others. */
   setRoots(roots: Iterable<CidText>): void;
   /** Any block may be read as raw bytes. The roots may have stopped being public. */
@@ -61,7 +61,7 @@ async function leavesOf(cid: CID, block: Uint8Array): Promise<WalkKey[]> {
 export function createBlockIndex(
   load: (cid: CID, root: CidText) => Promise<Uint8Array>,
   blocksMax = blocksMaxDefault,
-): BlockIndex {
+): PublicBlockIndex {
   const graph = createBlockGraph();
   const byCid = new Map<CidText, Root>();
   const byId = new Map<number, Root>();

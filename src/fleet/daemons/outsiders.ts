@@ -41,11 +41,11 @@ export interface OutsidersDeps {
   readonly nowMs: () => Ms;
 }
 
-export type Exposure = KeyHolders & KeyExposure;
+export type ExposedKeys = KeyHolders & KeyExposure;
 
 export interface Outsiders {
   /** null before this node has joined. */
-  exposure(): Exposure | null;
+  exposure(): ExposedKeys | null;
   findings(): Finding[];
 }
 
@@ -61,7 +61,7 @@ export function createOutsiders(deps: OutsidersDeps): Outsiders {
   const membersOf = ({ directory }: OutsidersNode): PeerId[] =>
     directory.configuration().members.map(({ peerId }) => peerId);
 
-  function exposureOf(node: OutsidersNode): Exposure {
+  function exposureOf(node: OutsidersNode): ExposedKeys {
     const key = node.networkKeys.keys().sending;
     const { members, departed = [] } = node.directory.configuration();
     const isPrivate = (peer: PeerId): boolean => recordOf(peer)?.setup?.isPrivate === true;

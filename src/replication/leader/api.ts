@@ -20,7 +20,7 @@ import type {
   TakersAnswer,
 } from '#base/wire/cluster/node-message.ts';
 import type { StandInsAnswer, StandInsWanted } from '#base/wire/files/edit-protocol.ts';
-import type { Copies } from '#cluster/prediction/objections.ts';
+import type { StopFindings } from '#cluster/prediction/objections.ts';
 import type { Machine } from '../machine/api.ts';
 import type { Applied, CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';
@@ -49,7 +49,7 @@ export interface LeaderCalls extends CatalogCalls {
   }): readonly CopyStatus[];
 }
 
-export interface StopImpact extends Copies {
+export interface StopImpact extends StopFindings {
   readonly peer: PeerId;
   /** Busy names whose next edit may be stored on this member alone. */
   readonly namesAlone?: number;

@@ -5,7 +5,7 @@
  * ones, and it takes those with the fewest copies first.
  */
 import type { CidText, Ms, PeerId } from '#base/brand.ts';
-import type { NodeState } from '#cluster/catalog/replication/placements.ts';
+import type { PlacementNode } from '#cluster/catalog/replication/placements.ts';
 import type { CidPage, Survey } from '#cluster/catalog/replication/query-placements.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
@@ -17,7 +17,7 @@ const shareMax = 1 / 20;
 const apartMsPerPin: Ms = 10;
 
 export interface Situation {
-  readonly nodeStates: readonly NodeState[];
+  readonly nodeStates: readonly PlacementNode[];
   /** The members that are down. A move to one of them is undone. */
   readonly failed: readonly PeerId[];
   readonly survey: Survey;

@@ -11,7 +11,7 @@ import type { Ms, PeerId } from '#base/brand.ts';
 import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
 import { type Fit, fitOf, fits } from '#base/wire/files/pin-rule.ts';
 import type { PinRecord } from '#cluster/catalog/pins/query-pins.ts';
-import type { NodeState, ReplicationState } from '#cluster/catalog/replication/placements.ts';
+import type { PlacementNode, ReplicationState } from '#cluster/catalog/replication/placements.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import {
   type CopyState,
@@ -181,7 +181,7 @@ export function pinCopiesOf(
 }
 
 /** What a node's state means for its resting copies, so that the catalog can count them. */
-export function nodeStateOf(node: NodeView, moment: Moment): NodeState {
+export function nodeStateOf(node: NodeView, moment: Moment): PlacementNode {
   const state = defaultStateOf(node.claim, moment);
   const lost = nodeLostCode(node, state);
   const unverified = isChecking(state, '') ? 'checking' : 'away';

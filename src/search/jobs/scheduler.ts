@@ -6,7 +6,7 @@ import type { CidText, LogIndex, Ms, PeerId, Term } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '#base/wire/cluster/command.ts';
 import type { IndexerAnswer } from '#base/wire/search/indexer-message.ts';
-import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
+import { type IndexingNode, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import {
   cidIn,
   type IndexingStage,
@@ -82,12 +82,12 @@ function createRemovedPins(reader: RowReader, above: LogIndex): RemovedPins {
 export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   const { reader } = deps;
   let leading: { term: Term; removed: RemovedPins; sweptIndex: LogIndex | null } | null = null;
-  let answers: { atMs: Ms; indexers: (Indexer & IndexerAnswer)[] } | null = null;
+  let answers: { atMs: Ms; indexers: (IndexingNode & IndexerAnswer)[] } | null = null;
   let outdated: { term: Term; pins: OutdatedPins } | null = null;
   /** Reading resumes here, so that pins that cannot be assigned never hide the others. */
   const cursors: Record<'queue' | 'embed', string | null> = { queue: null, embed: null };
 
-  async function indexers(): Promise<(Indexer & IndexerAnswer)[]> {
+  async function indexers(): Promise<(IndexingNode & IndexerAnswer)[]> {
     if (answers === null || performance.now() - answers.atMs > answerLastsMs) {
       const ask = async (peer: PeerId) => ({ ...(await deps.ask(peer)), peer });
       const asked = await Promise.allSettled(deps.candidates().map(ask));

@@ -23,7 +23,7 @@ import { createOpenSearchClient, openSearchMsMax } from './client.ts';
 import type { EngineFunctions } from './engine.ts';
 import { createIndexApi, type IndexSettings, indexNameOf } from './index-api.ts';
 import { type RelayFunctions, supplyingPacks } from './pack-relay.ts';
-import type { Changes } from './sync.ts';
+import type { AppliedChanges } from './sync.ts';
 
 export interface RemoteIndex extends FileEngine {
   /** See `CatalogStore.onRowsChanged`. */
@@ -66,7 +66,7 @@ interface Backlog {
   /** No result has changed above it. */
   lastIndex(): LogIndex;
   size(): number;
-  changes(toIndex: LogIndex): Changes;
+  changes(toIndex: LogIndex): AppliedChanges;
 }
 
 /** With more pins than this, the leader finds them in the catalog. */

@@ -13,7 +13,7 @@ import { type Document, documentsIn, documentsOf } from './documents.ts';
 import type { Dsl, IndexApi, Write } from './index-api.ts';
 
 /** What the agent has applied. */
-export interface Changes {
+export interface AppliedChanges {
   /** `cids` has every pin whose results changed above this index. */
   readonly fromIndex: LogIndex;
   readonly toIndex: LogIndex;
@@ -96,7 +96,7 @@ async function reconcile(
 export async function sync(
   index: IndexApi,
   results: StoredResults,
-  changes: Changes,
+  changes: AppliedChanges,
 ): Promise<void> {
   const { fromIndex, toIndex } = changes;
   const progress = await index.progress();

@@ -16,7 +16,7 @@ import {
 } from './rows.ts';
 
 /** A node that answered that it takes jobs. */
-export interface Indexer {
+export interface IndexingNode {
   readonly peer: PeerId;
   /** The model that it can embed with now, or null. */
   readonly model: string | null;
@@ -37,7 +37,7 @@ export interface PlanInput {
   readonly model: string | null;
   /** While indexing waits, only the jobs of removed pins start. @default false */
   readonly onlyRemovals?: boolean;
-  readonly indexers: readonly Indexer[];
+  readonly indexers: readonly IndexingNode[];
   readonly jobs: readonly Row<'job'>[];
   readonly queue: readonly Row<'queue'>[];
   readonly embed: readonly Row<'embed'>[];
@@ -58,7 +58,7 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
   const jobs = new Map(input.jobs.map((job) => [cidIn(job.key), job]));
   const planned = new Set<CidText>();
   const assigned = input.jobs.map(({ value: { stage, node } }) => ({ stage, node }));
-  const embeds = ({ model }: Indexer): boolean =>
+  const embeds = ({ model }: IndexingNode): boolean =>
     model !== null && model === (input.model ?? model);
   const able = {
     text: indexers,

@@ -6,7 +6,7 @@
 import { crc32 } from 'node:zlib';
 import { present } from '#base/assert.ts';
 import type { CidText } from '#base/brand.ts';
-import type { Refusal } from '#base/wire/files/edit-message.ts';
+import type { EditRefusal } from '#base/wire/files/edit-message.ts';
 import type { AppliedTree, EditCalls } from '#files/names/edit/api.ts';
 import { contentPrefix } from '../oracle.ts';
 
@@ -14,7 +14,7 @@ export const statePrefix = `${contentPrefix}state`;
 
 /** Only the last files of a state have blocks, so that a long run of edits stays cheap. */
 const filesWithBlocks = 3;
-const missing: Refusal = { code: 'not-found', message: 'no such file', members: {} };
+const missing: EditRefusal = { code: 'not-found', message: 'no such file', members: {} };
 
 export const blockOfFile = (file: string): CidText => `${contentPrefix}file${file}`;
 

@@ -8,7 +8,7 @@ import type { PinFields } from '#base/wire/files/pin-fields.ts';
 import type { AddEntry } from '#content/api.ts';
 import { parseCid } from '#content/ipld/cid-text.ts';
 import { childrenOf, sourceOf } from '#content/ipld/folder-entries.ts';
-import { createHashing, type Tree, treeOf } from '#content/ipld/hash-only.ts';
+import { createHashing, type HashedTree, treeOf } from '#content/ipld/hash-only.ts';
 import { type FileShape, kuboTree } from '#content/ipld/import-profile.ts';
 import { loadEntry } from '#content/ipld/resolve-path.ts';
 import type { Upload } from '#files/pins/adds.ts';
@@ -97,7 +97,7 @@ export interface Added {
 }
 
 /** One top-level entry of an upload. */
-export interface AddedRoot extends Tree {
+export interface AddedRoot extends HashedTree {
   readonly name: string;
   /** The paths of its folders as the client named them, its own included. */
   readonly folders: ReadonlySet<string>;
@@ -109,9 +109,13 @@ export interface AddedRoot extends Tree {
 
 const topOf = (path: string): string => path.split('/', 1).join();
 
-type Store = (entries: AsyncIterable<AddEntry>) => Promise<Tree>;
+type Store = (entries: AsyncIterable<AddEntry>) => Promise<HashedTree>;
 /** Stores a top-level entry in its own way. `pin` is the usual one. */
-export type Placing = (name: string, entries: AsyncIterable<AddEntry>, pin: Store) => Promise<Tree>;
+export type Placing = (
+  name: string,
+  entries: AsyncIterable<AddEntry>,
+  pin: Store,
+) => Promise<HashedTree>;
 
 /** Each top-level entry becomes a pin, unless the options wrap them in one folder. */
 export function addFiles(
@@ -122,7 +126,7 @@ export function addFiles(
   place: Placing = (_name, entries, pin) => pin(entries),
 ): Promise<AddedRoot[]> {
   const profile = shapeOf(options);
-  async function store(entries: AsyncIterable<AddEntry>): Promise<Tree> {
+  async function store(entries: AsyncIterable<AddEntry>): Promise<HashedTree> {
     const upload = { ...uploadOf(fields, exchange), profile };
     const { item } = await agent.pinset.pins.add({ entries }, upload);
     noteSubjects(exchange.request, [item.cid]);

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import * as components from '#base/wire/answers/components.ts';
 import { showsOnlyFleet } from './fleet-reads.ts';
-import type { Answer, Route } from './route.ts';
+import type { DocumentedAnswer, Route } from './route.ts';
 import { scopeOf } from './scopes.ts';
 
 type Json = Record<string, unknown>;
@@ -45,7 +45,7 @@ function componentSchemas(): Json {
   );
 }
 
-const answerSchema = (schema: NonNullable<Answer['schema']>): Json =>
+const answerSchema = (schema: NonNullable<DocumentedAnswer['schema']>): Json =>
   typeof schema === 'string' ? { $ref: refTo(schema) } : jsonSchema(schema, 'output');
 
 /** A query has only text, so `true` and `false` stand for a boolean. */
@@ -110,7 +110,10 @@ function refusalAt(url: string): Json {
   return as('application/problem+json', 'Problem');
 }
 
-function contentOf({ schema, types = schema ? ['application/json'] : [] }: Answer): Json | null {
+function contentOf({
+  schema,
+  types = schema ? ['application/json'] : [],
+}: DocumentedAnswer): Json | null {
   const schemaOf = (type: string): Json => {
     if (schema && type === 'application/json') return answerSchema(schema);
     return type.startsWith('text/') ? { type: 'string' } : bytes;

@@ -9,7 +9,7 @@ import type { NameOpening } from './name-tokens.ts';
 
 export type Verb = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-export interface Answer {
+export interface DocumentedAnswer {
   readonly description: string;
   /** A schema, or the name of one in answers/, which only /openapi.json loads. */
   readonly schema?: z.ZodType | keyof typeof components;
@@ -17,7 +17,7 @@ export interface Answer {
   readonly types?: readonly string[];
 }
 
-type Answers = Readonly<Record<number, Answer>>;
+type Answers = Readonly<Record<number, DocumentedAnswer>>;
 
 /** What a handler may return for JSON of this type. Any object will do for the user's own JSON. */
 type Sendable<T> = T extends readonly unknown[]

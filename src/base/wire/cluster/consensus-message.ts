@@ -39,7 +39,7 @@ export type SnapshotRequest = MessageOf<'snapshot-request'>;
 export type Takeover = MessageOf<'takeover'>;
 export type TakeoverReply = MessageOf<'takeover-reply'>;
 
-export type Release = NonNullable<Vote['transfer']>;
+export type LeaseRelease = NonNullable<Vote['transfer']>;
 export type VoteCode = VoteReply['code'];
 
 const bulkTypes = new Set<Message['type']>(['append', 'propose', 'propose-reply', 'fetch-reply']);

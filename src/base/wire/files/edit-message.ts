@@ -92,7 +92,7 @@ const refusalSchema = z.object({
   message: z.string(),
   members: z.record(z.string(), z.unknown()),
 });
-export type Refusal = z.infer<typeof refusalSchema>;
+export type EditRefusal = z.infer<typeof refusalSchema>;
 
 export const outcomeSchema = z.union([
   z.object({ cid, version: z.int().min(0), moved: z.boolean() }),

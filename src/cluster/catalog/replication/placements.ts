@@ -27,10 +27,10 @@ export const nodeStateSchema = taggedSchema.extend({
   copies: z.enum(['verified', 'checking', 'away', 'lost']),
   takesCopies: z.boolean(),
 });
-export type NodeState = z.infer<typeof nodeStateSchema>;
-export type NodeStates = ReadonlyMap<PeerId, NodeState>;
+export type PlacementNode = z.infer<typeof nodeStateSchema>;
+export type NodeStates = ReadonlyMap<PeerId, PlacementNode>;
 
-export const statesByPeer = (list: readonly NodeState[]): NodeStates =>
+export const statesByPeer = (list: readonly PlacementNode[]): NodeStates =>
   new Map(list.map((node) => [node.peer, node]));
 
 /** `checking`: short, unless the copies that are still being checked pass. */
@@ -39,7 +39,7 @@ export type ReplicationState = 'placed' | 'checking' | 'short';
 const countOf = (
   { peers }: Placement,
   nodeStates: NodeStates,
-  copies: NodeState['copies'],
+  copies: PlacementNode['copies'],
 ): number => peers.filter((peer) => (nodeStates.get(peer)?.copies ?? 'lost') === copies).length;
 
 /** The state of a pin with this placement, unless a holder reports an exception for it. */

@@ -8,7 +8,7 @@ import type { DaemonPhase } from '#daemons/supervise/api.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
 /** The last observed value of a figure that should advance. */
-export interface Progress {
+export interface SyncProgress {
   readonly phase: DaemonPhase;
   /** What counts in this phase: bytes while downloading, the height while following. */
   readonly value: string | number;
@@ -25,15 +25,15 @@ const stillMsMax: Readonly<Record<DaemonPhase, Ms>> = {
 
 /** Records a new observation; a new phase restarts the timer. */
 export function advanceProgress(
-  before: Progress | null,
+  before: SyncProgress | null,
   seen: { phase: DaemonPhase; value: string | number },
   nowMs: Ms,
-): Progress {
+): SyncProgress {
   const same = before !== null && before.phase === seen.phase && before.value === seen.value;
   return same ? before : { ...seen, movedMs: nowMs };
 }
 
-export function isStalled(progress: Progress, nowMs: Ms): boolean {
+export function isStalled(progress: SyncProgress, nowMs: Ms): boolean {
   return nowMs - progress.movedMs >= stillMsMax[progress.phase];
 }
 
@@ -52,7 +52,7 @@ export interface DaemonStats {
   /** What a start belongs to: a restart that was planned, or the retries after failures. */
   readonly start?: 'planned' | 'retry' | null;
   readonly required: boolean;
-  readonly progress: Progress | null;
+  readonly progress: SyncProgress | null;
   /** Problems that the daemon's own API reports. */
   readonly findings: readonly Finding[];
 }

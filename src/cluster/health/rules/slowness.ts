@@ -24,7 +24,7 @@ const callFloorMs: Ms = 2000;
 const factor = 4;
 const beginsAfterMs: Ms = 10_000;
 
-export interface Timing {
+export interface DaemonTiming {
   readonly type: DaemonType;
   readonly fact: TimeFact;
   /** null: unknown. */
@@ -42,7 +42,11 @@ export interface Slowness {
 const secondsOf = (ms: Ms): string => (ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`);
 
 /** The state after a new figure; null means that the daemon is fast enough. */
-export function judgeTiming(before: Slowness | null, timing: Timing, nowMs: Ms): Slowness | null {
+export function judgeTiming(
+  before: Slowness | null,
+  timing: DaemonTiming,
+  nowMs: Ms,
+): Slowness | null {
   const { type, fact, ownMs } = timing;
   const floorMs = fact === 'probe_ms' ? probeFloorsMs[type] : callFloorMs;
   const share = before?.text ? 0.5 : 1;

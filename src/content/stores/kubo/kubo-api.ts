@@ -3,6 +3,7 @@
  * reason, so a dead kubo is not hammered. A call fails after a period without progress. Only kubo's
  * explicit answer counts as "no such block" or "no such pin".
  */
+
 import { Readable } from 'node:stream';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
@@ -16,7 +17,7 @@ import { importWith } from '#daemons/kubo/import-car.ts';
 import { findKuboPin, writeErrorIn } from '#daemons/kubo/kubo-pins.ts';
 import { repoStat, rpc, showConfig } from '#daemons/kubo/kubo-rpc.ts';
 import { createSampler, timed } from '#daemons/timings.ts';
-import { sectionHead } from '../../ipld/car-file.ts';
+import { type Block, sectionHead } from '../../ipld/car-file.ts';
 import { blockBytesMax } from '../block-source.ts';
 import type { KuboLink } from './kubo-link.ts';
 import { openRepoFiles, type RepoFiles } from './repo-files.ts';
@@ -73,11 +74,6 @@ const carHeader = Buffer.from('19a265726f6f747381d82a4500015500006776657273696f6
 
 /** The inline raw block `bellwether`. */
 const neverPinned = CID.createV1(0x55, identity.digest(Buffer.from('bellwether')));
-
-export interface Block {
-  readonly cid: CID;
-  readonly bytes: Uint8Array;
-}
 
 async function* carOf(blocks: readonly Block[]): AsyncGenerator<Uint8Array> {
   yield carHeader;

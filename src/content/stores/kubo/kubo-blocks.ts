@@ -11,10 +11,11 @@
 import { AgentError } from '#base/error.ts';
 import { pagesAfter } from '#base/system/pages.ts';
 import { createSemaphore } from '#base/system/semaphore.ts';
+import type { Block } from '../../ipld/car-file.ts';
 import { type BlockKey, cidOfKey } from '../../ipld/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
 import type { BlockFiles } from '../embedded/block-files.ts';
-import type { Block, KuboApi } from './kubo-api.ts';
+import type { KuboApi } from './kubo-api.ts';
 
 const batchesMax = 2;
 const readsMax = 16;

@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid';
 import { type BlockKey, blockKey } from '../../ipld/cid-text.ts';
 import type { ServedBlocks } from '../transport.ts';
 import { type FrameWriter, limitedBacklogBytes } from './frame-writer.ts';
-import { type Entry, encodeEntries, frameTypes, protocolError, wantKinds } from './frames.ts';
+import { encodeEntries, type FramedBlock, frameTypes, protocolError, wantKinds } from './frames.ts';
 
 /** Limits on what is read and not yet written to the socket. */
 const readingBytesMax = 2 * 1024 * 1024;
@@ -18,7 +18,7 @@ const owedMax = 4096;
 
 export interface BlockFeed {
   /** Throws if the peer asks for too much. */
-  take(wants: Iterable<Entry>): void;
+  take(wants: Iterable<FramedBlock>): void;
   /** The socket can take more. */
   resume(): void;
   /** Whether the peer waits for no block. */
@@ -56,8 +56,8 @@ export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): Block
     }
   }
 
-  function take(wants: Iterable<Entry>): void {
-    const presences: Entry[] = [];
+  function take(wants: Iterable<FramedBlock>): void {
+    const presences: FramedBlock[] = [];
     for (const { code, cid } of wants) {
       const kind = wantKinds[code];
       const key = blockKey(cid);

@@ -46,7 +46,7 @@ export interface Frame {
   readonly body: Buffer;
 }
 
-export interface Entry {
+export interface FramedBlock {
   readonly code: number;
   readonly cid: CID;
 }
@@ -63,7 +63,7 @@ export function encodeFrame(type: number, parts: readonly Uint8Array[]): Uint8Ar
   return [head, ...parts];
 }
 
-export function encodeEntries(entries: readonly Entry[]): Buffer {
+export function encodeEntries(entries: readonly FramedBlock[]): Buffer {
   const length = entries.reduce((sum, { cid }) => sum + entryHeadBytes + cid.bytes.length, 0);
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
@@ -77,7 +77,7 @@ export function encodeEntries(entries: readonly Entry[]): Buffer {
 }
 
 /** The first entry and the bytes after it. Throws if it is malformed. */
-export function decodeEntry(body: Buffer): Entry & { readonly rest: Buffer } {
+export function decodeEntry(body: Buffer): FramedBlock & { readonly rest: Buffer } {
   const end = body.length < entryHeadBytes ? Infinity : entryHeadBytes + body.readUInt16BE(1);
   if (end > body.length) throw protocolError('an entry is cut off');
   try {
@@ -101,7 +101,7 @@ export function decodeNumbered(body: Buffer): { readonly number: number; readonl
   return { number: body.readUInt32BE(), rest: body.subarray(numberBytes) };
 }
 
-export function* decodeEntries(body: Buffer): Generator<Entry> {
+export function* decodeEntries(body: Buffer): Generator<FramedBlock> {
   for (let rest = body; rest.length > 0;) {
     const entry = decodeEntry(rest);
     yield entry;

@@ -2,7 +2,7 @@
 import type { PeerId } from '#base/brand.ts';
 import { leadingCodeOf, withoutCode } from '#base/error.ts';
 import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
-import type { Refusal } from '#base/wire/files/edit-message.ts';
+import type { EditRefusal } from '#base/wire/files/edit-message.ts';
 import type { Outcome } from '#replication/machine/api.ts';
 import type { EditView, Holders } from './api.ts';
 import { notMade } from './queue.ts';
@@ -10,7 +10,7 @@ import { notMade } from './queue.ts';
 type Answers = ReadonlyMap<PeerId, Outcome<CopyStatus>>;
 
 export interface MissingCopies {
-  readonly refusal: Refusal;
+  readonly refusal: EditRefusal;
   /** Waiting would not help: the holders are full, or no node has a block. */
   readonly isFinal: boolean;
   /** A holder is searching for a block, and none has the complete DAG. */

@@ -18,7 +18,7 @@ import type { CidText, LogIndex, Ms, PeerId } from '#base/brand.ts';
 import type { Command, CommandResult } from '#base/wire/cluster/command.ts';
 import type { Certificate } from '#base/wire/cluster/member.ts';
 import type { CopyStatus, TakersAnswer } from '#base/wire/cluster/node-message.ts';
-import type { Edit, EditOutcome, Refusal } from '#base/wire/files/edit-message.ts';
+import type { Edit, EditOutcome, EditRefusal } from '#base/wire/files/edit-message.ts';
 import type {
   AttributedEdit,
   EndUpload,
@@ -49,7 +49,7 @@ export interface AppliedTree {
   /** Whether something was replaced or removed. */
   readonly hasLoss: boolean;
   /** For each edit its refusal, or null. */
-  readonly refusals: readonly (Refusal | null)[];
+  readonly refusals: readonly (EditRefusal | null)[];
 }
 
 /** The nodes that are asked to store a DAG. */
@@ -98,7 +98,7 @@ export interface EditCalls extends CatalogCalls {
   turn(args: Timed & { to: PeerId; request: TurnWanted }): TurnGranted;
 }
 
-export interface Upload {
+export interface EditUpload {
   readonly id: string;
   readonly name: string;
   readonly cid: CidText;
@@ -126,7 +126,7 @@ export interface EditServices {
   /** Applies the edits that another node has forwarded. */
   take(args: Take): Taken;
   /** Has `min` of the name's holders store content that an edit will link, until `upload-ended`. */
-  spread(args: Upload): null;
+  spread(args: EditUpload): null;
   /** Asks the name's editor for a turn, until `turn-ended`. It also returns if none is granted. */
   takeTurn(args: OwnTurn): null;
   /** Begins or ends the turn of another node. */
@@ -164,7 +164,7 @@ export interface EditContext extends EditView {
 /** A name whose writes get too few copies, and what they are refused with. */
 export interface Shortage {
   readonly name: string;
-  readonly refusal: Refusal;
+  readonly refusal: EditRefusal;
 }
 
 export interface EditMachine extends Machine<EditCalls, EditServices, EditEvent> {

@@ -7,7 +7,7 @@
  */
 import type { CidText, Ms, PeerId } from '#base/brand.ts';
 import type { CopyStatus } from '#base/wire/cluster/node-message.ts';
-import { editBlocksMax, type Refusal } from '#base/wire/files/edit-message.ts';
+import { type EditRefusal, editBlocksMax } from '#base/wire/files/edit-message.ts';
 import type { Prepare } from '#base/wire/files/edit-protocol.ts';
 import type { Outcome } from '#replication/machine/api.ts';
 import { attempt, type Procedure } from '#replication/machine/runtime.ts';
@@ -79,7 +79,7 @@ export interface CopyRequest {
   readonly request: Prepare;
   readonly holders: Holders;
   /** Called with the missing copies. Return false to stop waiting. */
-  readonly keepWaiting: (missing: Refusal) => boolean;
+  readonly keepWaiting: (missing: EditRefusal) => boolean;
 }
 
 export interface Replicator {

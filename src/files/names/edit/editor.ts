@@ -12,7 +12,7 @@ import type { CidText, LogIndex, Ms } from '#base/brand.ts';
 import type { ErrorCode } from '#base/error.ts';
 import type { CommandOf, SimpleCommand } from '#base/wire/cluster/command.ts';
 import { editsMax } from '#base/wire/files/edit-command.ts';
-import type { Edit, EditOutcome, Refusal } from '#base/wire/files/edit-message.ts';
+import type { Edit, EditOutcome, EditRefusal } from '#base/wire/files/edit-message.ts';
 import type { Prepare } from '#base/wire/files/edit-protocol.ts';
 import { isOpen } from '#cluster/catalog/names/edit-rows.ts';
 import { type NameRecord, writeName } from '#cluster/catalog/names/names.ts';
@@ -85,7 +85,7 @@ interface Round {
   /** The edits that the new state has. */
   readonly accepted: readonly PendingEdit[];
   /** The refusals of the others. They are valid only if the base was current. */
-  readonly refusals: ReadonlyMap<PendingEdit, Refusal>;
+  readonly refusals: ReadonlyMap<PendingEdit, EditRefusal>;
   readonly tree: AppliedTree;
 }
 
@@ -167,7 +167,7 @@ export function createEditor(
   function fail(
     editorState: EditorState,
     batch: readonly PendingEdit[],
-    refusal: Refusal,
+    refusal: EditRefusal,
     mayBeOneEdit: boolean,
   ): void {
     if (mayBeOneEdit && batch.length > 1) editorState.batchMax = Math.ceil(batch.length / 2);
@@ -193,7 +193,7 @@ export function createEditor(
   }
 
   function* applyTree(name: string, batch: readonly PendingEdit[], { record }: EditBase) {
-    const refusals = new Map<PendingEdit, Refusal>();
+    const refusals = new Map<PendingEdit, EditRefusal>();
     for (const pending of batch)
       try {
         checkEdit(name, record, pending.edit);
@@ -223,7 +223,7 @@ export function createEditor(
     const blocks = [...edits.flatMap((edit) => edit.blocks), ...tree.blocks];
     const holes = inheritedHoles(editorState.holes, edits);
     const begunMs = runtime.nowMs();
-    const keepWaiting = (refusal: Refusal): boolean => {
+    const keepWaiting = (refusal: EditRefusal): boolean => {
       if (runtime.nowMs() - begunMs >= silentMs) shortages.note(name, round.base, refusal, begunMs);
       queue.timeoutRefusal = refusal;
       return accepted.every(isUndecided);

@@ -17,7 +17,7 @@ export interface PlacementInput {
   readonly drained: readonly PeerId[];
 }
 
-export type Fleet = Pick<EditView, 'self' | 'members' | 'isReachable' | 'isDraining'>;
+export type EditorCandidates = Pick<EditView, 'self' | 'members' | 'isReachable' | 'isDraining'>;
 
 type Member = Tagged & { readonly peerId: PeerId };
 
@@ -30,7 +30,7 @@ export interface Eligible {
 function withoutDrained(
   members: readonly Member[],
   needed: number,
-  { isReachable }: Fleet,
+  { isReachable }: EditorCandidates,
   { drained, pin }: PlacementInput,
 ): Member[] {
   const staying = members.filter(({ peerId }) => !drained.includes(peerId));
@@ -43,7 +43,7 @@ function withoutDrained(
 
 /** The nodes of `exempt` need not match the name's rule. */
 export function eligibleOf(
-  fleet: Fleet,
+  fleet: EditorCandidates,
   input: PlacementInput,
   exempt: readonly PeerId[] = [],
 ): Eligible {

@@ -3,13 +3,13 @@
 import type { Taker } from '#base/wire/cluster/node-message.ts';
 import { chooseByScore, scoreOf } from '#replication/plan/placement.ts';
 import type { Holders } from './api.ts';
-import { eligibleOf, type Fleet, type PlacementInput } from './eligible.ts';
+import { type EditorCandidates, eligibleOf, type PlacementInput } from './eligible.ts';
 
 /** The further nodes that are tried if holders fail. */
 const sparesMax = 4;
 
 export function chooseHolders(
-  fleet: Fleet,
+  fleet: EditorCandidates,
   input: PlacementInput & { readonly takers: readonly Taker[] },
 ): Holders {
   const { name, policy, takers } = input;

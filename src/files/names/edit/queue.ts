@@ -11,7 +11,7 @@ import {
   changesMax,
   type Edit,
   type EditOutcome,
-  type Refusal,
+  type EditRefusal,
 } from '#base/wire/files/edit-message.ts';
 import type { AttributedEdit } from '#base/wire/files/edit-protocol.ts';
 import type { Procedure, Scheduler, Signal } from '#replication/machine/runtime.ts';
@@ -34,25 +34,25 @@ export interface PendingEdit {
   /** null: it has not been made and never will be, but may be tried anew. */
   outcome?: EditOutcome | null;
   /** The refusal to return on a timeout. It names what the edit is waiting for. */
-  timeoutRefusal: () => Refusal;
+  timeoutRefusal: () => EditRefusal;
   readonly decided: Signal;
 }
 
 export const bytesOfEdit = ({ blocks, changes }: Edit): number =>
   blocks.reduce((sum, { bytes }) => sum + bytes.length, 3 * JSON.stringify(changes).length);
 
-export function refusalOf(thrown: unknown): Refusal {
+export function refusalOf(thrown: unknown): EditRefusal {
   const { code, message } = asAgentError(thrown);
   return { code, message, members: thrown instanceof ProblemError ? thrown.members : {} };
 }
 
-export const notMade = (why: string, code = 'unavailable'): Refusal => ({
+export const notMade = (why: string, code = 'unavailable'): EditRefusal => ({
   code,
   message: `the edit was not made: ${why}`,
   members: {},
 });
 
-export const unknownOutcome = (why: string): Refusal => ({
+export const unknownOutcome = (why: string): EditRefusal => ({
   code: 'outcome-unknown',
   message: `${why}; the edit may still be made. Repeat it with its Idempotency-Key`,
   members: {},
@@ -119,7 +119,7 @@ export interface Queue {
   /** Takes all edits out of the queue. */
   release(): PendingEdit[];
   /** What the edits of this queue are refused with if they time out now. */
-  timeoutRefusal: Refusal;
+  timeoutRefusal: EditRefusal;
 }
 
 function createQueue(list: PendingEdit[], scheduler: Scheduler): Queue {

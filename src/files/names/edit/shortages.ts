@@ -4,7 +4,7 @@
  * met it for a while.
  */
 import type { LogIndex, Ms } from '#base/brand.ts';
-import type { Refusal } from '#base/wire/files/edit-message.ts';
+import type { EditRefusal } from '#base/wire/files/edit-message.ts';
 import type { EditBase } from '#cluster/catalog/names/query-edits.ts';
 import { attempt, type Procedure } from '#replication/machine/runtime.ts';
 import type { EditContext, Shortage } from './api.ts';
@@ -20,13 +20,13 @@ interface Noted {
   readonly version: LogIndex;
   readonly sinceMs: Ms;
   lastMs: Ms;
-  refusal: Refusal;
+  refusal: EditRefusal;
   isShown: boolean;
 }
 
 export interface Shortages {
   /** A write has lacked copies from `sinceMs` until now. */
-  note(name: string, base: EditBase, refusal: Refusal, sinceMs: Ms): void;
+  note(name: string, base: EditBase, refusal: EditRefusal, sinceMs: Ms): void;
   /** The holders have stored a state, or have failed only because of its content. */
   clear(name: string): void;
   shown(): Shortage[];
@@ -48,7 +48,7 @@ export function createShortages({ runtime, query }: EditContext): Shortages {
     if (noted.get(name) === own) noted.delete(name);
   }
 
-  function note(name: string, base: EditBase, refusal: Refusal, sinceMs: Ms): void {
+  function note(name: string, base: EditBase, refusal: EditRefusal, sinceMs: Ms): void {
     const version = versionOf(base);
     const lastMs = runtime.nowMs();
     const earlier = noted.get(name);

@@ -5,11 +5,11 @@
 import type { CidText, Ms, PeerId } from '#base/brand.ts';
 import { AgentError } from '#base/error.ts';
 import { errorCodeOf } from '#base/wire/encoding/frame.ts';
-import type { Refusal } from '#base/wire/files/edit-message.ts';
+import type { EditRefusal } from '#base/wire/files/edit-message.ts';
 import type { Prepare } from '#base/wire/files/edit-protocol.ts';
 import { attempt, type Procedure } from '#replication/machine/runtime.ts';
 import { isContentAtFault } from './answers.ts';
-import type { EditContext, Upload } from './api.ts';
+import type { EditContext, EditUpload } from './api.ts';
 import { type Replicator, silentMs } from './copies.ts';
 import { placeNextState } from './holders.ts';
 import type { Shortages } from './shortages.ts';
@@ -20,7 +20,7 @@ export const uploadMarginMs: Ms = 60_000;
 const renewMs: Ms = uploadMarginMs / 3;
 
 export interface Uploads {
-  spread(upload: Upload): Procedure<null>;
+  spread(upload: EditUpload): Procedure<null>;
   end(id: string): void;
 }
 
@@ -42,13 +42,13 @@ export function createUploads(
     }
   }
 
-  function* spread(upload: Upload): Procedure<null> {
+  function* spread(upload: EditUpload): Procedure<null> {
     const { id, name, cid, withinMs, isLeasedHere, blocks = [] } = upload;
     const sinceMs = runtime.nowMs();
     let deadlineMs = sinceMs + withinMs;
     const keepWaiting = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
-    let earlier: Refusal | null = null;
+    let earlier: EditRefusal | null = null;
     running.set(id, cid);
     for (;;) {
       const base = yield* query('edits.base', { name });
@@ -68,7 +68,7 @@ export function createUploads(
       }
       // A try that the deadline has cut short knows nothing of the holders.
       const isCut = !keepWaiting() && runtime.nowMs() - begunMs < silentMs;
-      const refusal: Refusal = (isCut && earlier) || copies.refusal;
+      const refusal: EditRefusal = (isCut && earlier) || copies.refusal;
       const { code, message } = refusal;
       earlier = refusal;
       if (!keepWaiting() && running.has(id) && replicator.hasAdvanced(id, deadlineMs - withinMs)) {

@@ -67,7 +67,7 @@ export async function listKeys(deps: NameDeps): Promise<ListedKey[]> {
   return keys;
 }
 
-export interface Publication {
+export interface IpnsPublication {
   /** A name, or its IPNS name. */
   readonly key: string;
   /** Whether the name and its key are made if they are missing. */
@@ -80,7 +80,7 @@ export interface Publication {
 /** Moves the name to the value. A public name would serve it, so that must point there already. */
 export async function publishRecord(
   deps: NameDeps,
-  { key, creates, value, timeoutMs }: Publication,
+  { key, creates, value, timeoutMs }: IpnsPublication,
 ): Promise<{ id: string; path: string }> {
   const found = await findName(deps, key, latestRead(timeoutMs));
   if (!found?.settings.ipns) {

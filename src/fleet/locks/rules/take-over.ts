@@ -8,7 +8,7 @@ import { lockTtlMsMax } from '#base/wire/fleet/lock.ts';
 import { type LockRow, planEnd } from './changes.ts';
 import { takeOverAfterMs } from './timetable.ts';
 
-export interface Clocks {
+export interface ClockReading {
   /** Read after the rows. */
   readonly monoMs: Ms;
   /** The wall time that most voters have reached. */
@@ -17,7 +17,7 @@ export interface Clocks {
 
 export interface TakeOverWatch {
   /** The ends of the locks that have run out. Each loses against a renewal in flight. */
-  due(rows: readonly LockRow[], clocks: Clocks): Command[];
+  due(rows: readonly LockRow[], clocks: ClockReading): Command[];
   /** Whether this leader has led for so long that no job of an earlier epoch can still run. */
   hasOutlastedEpochs(monoMs: Ms): boolean;
 }

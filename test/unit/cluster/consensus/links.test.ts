@@ -1,6 +1,6 @@
 /** When a closed link counts as gone, and whose other end belongs elsewhere. */
 import { expect, test } from 'vitest';
-import { isGone, type Links, noteApart, onLinkChange } from '#cluster/consensus/links.ts';
+import { isGone, type LinkStates, noteApart, onLinkChange } from '#cluster/consensus/links.ts';
 
 type Change = 'opened' | 'closed' | 'redial-failed';
 
@@ -93,13 +93,13 @@ test.each<[string, [number, Change][], number, number, boolean]>([
     true,
   ],
 ])('%s', (_, changes, rttMs, atMs, gone) => {
-  const links: Links = new Map();
+  const links: LinkStates = new Map();
   for (const [ms, change] of changes) onLinkChange(links, 'a', change, ms);
   expect(isGone(links, 'a', rttMs, atMs)).toBe(gone);
 });
 
 test("a new peer's link is tracked, however many peers came before", () => {
-  const links: Links = new Map();
+  const links: LinkStates = new Map();
   onLinkChange(links, 'open', 'opened', 0);
   for (let i = 0; i < 5000; i++) {
     onLinkChange(links, `guest ${i}`, 'opened', i);
@@ -114,7 +114,7 @@ test("a new peer's link is tracked, however many peers came before", () => {
 });
 
 test('a peer of another cluster or epoch loses that mark when its link opens again', () => {
-  const links: Links = new Map();
+  const links: LinkStates = new Map();
   noteApart(links, 'a', true);
   expect(links.has('a')).toBe(false);
   onLinkChange(links, 'a', 'opened', 0);
@@ -127,7 +127,7 @@ test('a peer of another cluster or epoch loses that mark when its link opens aga
 });
 
 test('while the peer listens, only failed redials make its link gone', () => {
-  const links: Links = new Map();
+  const links: LinkStates = new Map();
   for (const change of ['opened', 'closed', 'listening'] as const)
     onLinkChange(links, 'a', change, 0);
   expect(isGone(links, 'a', 1, 5000)).toBe(false);

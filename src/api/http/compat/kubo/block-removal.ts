@@ -11,7 +11,7 @@ import type { Agent } from '../../agent.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
 import { sendLines } from '../streams.ts';
-import { type Call, type RpcCommand, some } from './command.ts';
+import { type KuboCall, type RpcCommand, some } from './command.ts';
 import { targetOf } from './paths.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset'>;
@@ -33,7 +33,7 @@ const isInCopy = (agent: Deps, cid: CID): Promise<boolean> =>
 /** Resolves with the reason why the block stays, or with null. */
 async function remove(
   agent: Deps,
-  call: Call,
+  call: KuboCall,
   cid: CID,
   waiting: string | null,
 ): Promise<string | null> {
@@ -53,7 +53,7 @@ async function remove(
   return null;
 }
 
-async function* removals(agent: Deps, call: Call): AsyncGenerator<object> {
+async function* removals(agent: Deps, call: KuboCall): AsyncGenerator<object> {
   const isQuiet = call.options.flag('quiet');
   const waiting = await pinWithoutCopy(agent);
   for (const path of call.args) {

@@ -25,7 +25,7 @@ import type { OptionRules } from '../options.ts';
 import { sendLines } from '../streams.ts';
 import { uploadOf, withFiles } from '../uploads.ts';
 import { pinOne } from '../users-pins.ts';
-import { type Call, one, type RpcCommand } from './command.ts';
+import { type KuboCall, one, type RpcCommand } from './command.ts';
 import { startOf, targetOf } from './paths.ts';
 import { byteHeaders } from './reads.ts';
 
@@ -61,7 +61,7 @@ interface Put {
   readonly answer: (cid: CID, bytes: Uint8Array) => object;
 }
 
-async function put(agent: Deps, call: Call, how: Put) {
+async function put(agent: Deps, call: KuboCall, how: Put) {
   const pins = call.options.flag('pin');
   const answers: object[] = [];
   await withFiles(call, async (files) => {
@@ -77,7 +77,7 @@ async function put(agent: Deps, call: Call, how: Put) {
   return sendLines(call.reply, answers);
 }
 
-function putBlock(agent: Deps, call: Call) {
+function putBlock(agent: Deps, call: KuboCall) {
   const { options } = call;
   const format = options.text('format');
   const name = format === undefined ? options.text('cid-codec') : (formats[format] ?? format);
@@ -89,7 +89,7 @@ function putBlock(agent: Deps, call: Call) {
   });
 }
 
-function putNode(agent: Deps, call: Call) {
+function putNode(agent: Deps, call: KuboCall) {
   const { options } = call;
   const input = codecOf(options.text('input-codec') ?? 'dag-json');
   const codec = codecOf(options.text('store-codec') ?? 'dag-cbor');
@@ -137,7 +137,7 @@ const nodeRules: OptionRules = {
   fixed: { hash: sha2, version: ['1'], format: ['cbor', 'dag-cbor'], 'input-enc': ['json'] },
 };
 
-async function blockAt(agent: Deps, call: Call): Promise<{ cid: CID; bytes: Uint8Array }> {
+async function blockAt(agent: Deps, call: KuboCall): Promise<{ cid: CID; bytes: Uint8Array }> {
   readersOf(agent)(call).reserve(blockBytesMax / 2);
   const { cid, load } = await targetOf(agent, call.args.join());
   return { cid, bytes: await load(cid) };

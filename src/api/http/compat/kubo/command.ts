@@ -22,7 +22,7 @@ export const optional: Arity = { min: 0, max: 1 };
 export const two: Arity = { min: 2, max: 2 };
 export const some: Arity = { min: 1, max: 10_000 };
 
-export interface Call extends Exchange {
+export interface KuboCall extends Exchange {
   readonly args: readonly string[];
   readonly options: Options;
 }
@@ -36,7 +36,7 @@ export interface RpcCommand {
   readonly options?: readonly OptionRules[];
   /** Without it, the command refuses every token for one name. */
   readonly forOneName?: NameOpening;
-  run(call: Call): unknown;
+  run(call: KuboCall): unknown;
 }
 
 const common: OptionRules = {

@@ -13,7 +13,7 @@ import { whenGone } from '../../server/request-body.ts';
 import { versionsOf } from '../command.ts';
 import { addressesOf, isUp, peersOf } from '../members.ts';
 import { type OptionRules, off, unsupported } from '../options.ts';
-import { type Call, optional, type RpcCommand } from './command.ts';
+import { type KuboCall, optional, type RpcCommand } from './command.ts';
 
 type Deps = Pick<Agent, 'daemons' | 'mesh' | 'pinset' | 'status'>;
 
@@ -25,10 +25,10 @@ interface Description {
   /** Its `known` options are passed on. */
   readonly rules: OptionRules;
   /** The answer of a node without a kubo. */
-  readonly own: (call: Call) => Promise<object>;
+  readonly own: (call: KuboCall) => Promise<object>;
 }
 
-async function describe(agent: Deps, { name, rules, own }: Description, call: Call) {
+async function describe(agent: Deps, { name, rules, own }: Description, call: KuboCall) {
   const kubo = agent.daemons.one('ipfs');
   if (kubo.view().mode === 'off') return own(call);
   const endpoint = kubo.endpoint();
@@ -71,7 +71,7 @@ async function ownRepo(agent: Deps): Promise<object> {
   return { ...sizes, NumObjects: 0, RepoPath: '', Version: '' };
 }
 
-async function ownBandwidth(agent: Deps, { options }: Call): Promise<object> {
+async function ownBandwidth(agent: Deps, { options }: KuboCall): Promise<object> {
   if ((options.text('peer') ?? options.text('proto')) !== undefined)
     throw unsupported('the traffic of one peer or protocol on a node without a kubo');
   const { bytesReceived = 0, bytesSent = 0 } = agent.mesh() ?? {};

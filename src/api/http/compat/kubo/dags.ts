@@ -8,7 +8,7 @@ import type { Agent } from '../../agent.ts';
 import { readersOf } from '../../server/readers.ts';
 import { malformed, off } from '../options.ts';
 import { sendLines, sendPieces } from '../streams.ts';
-import { type Call, one, type RpcCommand, some } from './command.ts';
+import { type KuboCall, one, type RpcCommand, some } from './command.ts';
 import { startOf, targetOf } from './paths.ts';
 import { byteHeaders } from './reads.ts';
 
@@ -17,20 +17,23 @@ type Deps = Pick<Agent, 'reads' | 'pinset'>;
 const formatCharactersMax = 1024;
 
 /** Admits a walk to the budget of all downloads. The signal aborts when the client leaves. */
-export function admitWalk(agent: object, call: Call): AbortSignal {
+export function admitWalk(agent: object, call: KuboCall): AbortSignal {
   const reader = readersOf(agent)(call);
   reader.reservePipe();
   return reader.signal;
 }
 
-async function walked(agent: Deps, call: Call): Promise<PathWalk & { root: CID; rest: string }> {
+async function walked(
+  agent: Deps,
+  call: KuboCall,
+): Promise<PathWalk & { root: CID; rest: string }> {
   readersOf(agent)(call);
   const { root, names, load } = await startOf(agent, call.args.join());
   const walk = await walkPath(root, names, load);
   return { ...walk, root, rest: walk.remainder.map((name) => `/${name}`).join('') };
 }
 
-async function* refs(agent: Deps, call: Call): AsyncGenerator<object> {
+async function* refs(agent: Deps, call: KuboCall): AsyncGenerator<object> {
   const { options, args } = call;
   const signal = admitWalk(agent, call);
   const asked = options.text('format') ?? '<dst>';
@@ -63,7 +66,7 @@ function keepingLast(load: BlockLoader): BlockLoader {
 }
 
 /** Only the summary is sent, without the states on the way to it. */
-async function stat(agent: Deps, call: Call): Promise<object> {
+async function stat(agent: Deps, call: KuboCall): Promise<object> {
   const signal = admitWalk(agent, call);
   const all: Seen = new Map();
   const DagStats: { Cid: string; Size: number; NumBlocks: number }[] = [];
@@ -90,7 +93,7 @@ async function stat(agent: Deps, call: Call): Promise<object> {
   return { UniqueBlocks: all.size, TotalSize, ...shared, Ratio, DagStats };
 }
 
-async function exportDag(agent: Deps, call: Call) {
+async function exportDag(agent: Deps, call: KuboCall) {
   const reader = readersOf(agent)(call);
   reader.reservePipe();
   const { cid, load } = await targetOf(agent, call.args.join());

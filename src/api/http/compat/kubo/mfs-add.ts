@@ -4,7 +4,7 @@ import { beyondName } from '#cluster/access/api.ts';
 import { treeOf } from '#content/ipld/hash-only.ts';
 import { callerOf, onlyNameOf } from '../../server/access.ts';
 import type { Placing } from '../uploads.ts';
-import type { Call } from './command.ts';
+import type { KuboCall } from './command.ts';
 import {
   checkedPath,
   edit,
@@ -25,7 +25,7 @@ const option = 'to-files';
 export const addsToFiles = ({ query }: FastifyRequest): boolean => option in (query as object);
 
 /** Returns the path of an entry, or throws what kubo throws after it has stored the entry. */
-async function placeOf(agent: MfsDeps, call: Call, to: string, name: string, isFirst: boolean) {
+async function placeOf(agent: MfsDeps, call: KuboCall, to: string, name: string, isFirst: boolean) {
   if (name === '') throw failure('cannot add unnamed files to MFS');
   const root = await rootOf(agent, call);
   const isInto = to.endsWith('/');
@@ -44,7 +44,7 @@ async function placeOf(agent: MfsDeps, call: Call, to: string, name: string, isF
 }
 
 /** Undefined for an add without the option. */
-export function placingOf(agent: MfsDeps, call: Call): Placing | undefined {
+export function placingOf(agent: MfsDeps, call: KuboCall): Placing | undefined {
   const { options, request } = call;
   const [given] = options.all(option);
   const isLimited = onlyNameOf(request) !== null;

@@ -7,7 +7,7 @@ import { asAgentError } from '#base/error.ts';
 import type { FileChange } from '#files/names/edits.ts';
 import type { OptionRules } from '../options.ts';
 import { jsonHeaders } from '../streams.ts';
-import { type Call, one, type RpcCommand, some, two } from './command.ts';
+import { type KuboCall, one, type RpcCommand, some, two } from './command.ts';
 import {
   checkedPath,
   checkMkdir,
@@ -38,7 +38,7 @@ const formatRules: OptionRules = {
   short: { p: 'parents', 'cid-ver': 'cid-version' },
 };
 
-async function mkdir(agent: MfsDeps, call: Call): Promise<void> {
+async function mkdir(agent: MfsDeps, call: KuboCall): Promise<void> {
   const path = checkedPath(call.args.join());
   const parents = call.options.flag('parents');
   if (await checkMkdir(await rootOf(agent, call), path, parents)) return;
@@ -63,7 +63,7 @@ async function replacedAt(root: MfsNode, path: string): Promise<MfsNode | null> 
   return old;
 }
 
-async function cp(agent: MfsDeps, call: Call): Promise<void> {
+async function cp(agent: MfsDeps, call: KuboCall): Promise<void> {
   const { args, options } = call;
   const [givenFrom = '', givenTo = ''] = args;
   const isContent = isContentPath(call, givenFrom);
@@ -94,7 +94,7 @@ async function cp(agent: MfsDeps, call: Call): Promise<void> {
   await edit(agent, call, [...removal, copy]);
 }
 
-async function mv(agent: MfsDeps, call: Call): Promise<void> {
+async function mv(agent: MfsDeps, call: KuboCall): Promise<void> {
   const [from = '', given = ''] = call.args.map(checkedPath);
   const [fromFolder, name] = split(from);
   const to = given.endsWith('/') ? given + name : given;
@@ -111,7 +111,7 @@ async function mv(agent: MfsDeps, call: Call): Promise<void> {
   ]);
 }
 
-async function remove(agent: MfsDeps, call: Call, path: string): Promise<void> {
+async function remove(agent: MfsDeps, call: KuboCall, path: string): Promise<void> {
   const isForced = call.options.flag('force');
   const recursive = isForced || call.options.flag('recursive');
   if (path === '/') throw failure('cannot delete root');
@@ -136,7 +136,7 @@ async function remove(agent: MfsDeps, call: Call, path: string): Promise<void> {
 const pathFaults = ['bad-request', 'not-found'];
 
 /** kubo goes on after a path that fails. It lists the failures, and reports them in a trailer. */
-async function rm(agent: MfsDeps, call: Call) {
+async function rm(agent: MfsDeps, call: KuboCall) {
   const { reply } = call;
   const failures: string[] = [];
   for (const given of call.args) {
@@ -155,8 +155,8 @@ async function rm(agent: MfsDeps, call: Call) {
 }
 
 const answeringNothing =
-  (change: (call: Call) => Promise<void>) =>
-  async (call: Call): Promise<unknown> => {
+  (change: (call: KuboCall) => Promise<void>) =>
+  async (call: KuboCall): Promise<unknown> => {
     await change(call);
     return call.reply.headers(jsonHeaders).send('');
   };

@@ -13,7 +13,7 @@ import { readersOf } from '../../server/readers.ts';
 import { goModes } from '../go-attributes.ts';
 import { off } from '../options.ts';
 import { commaSeparated, joinShortTexts, jsonHeaders, sendPieces } from '../streams.ts';
-import { type Call, one, optional, type RpcCommand } from './command.ts';
+import { type KuboCall, one, optional, type RpcCommand } from './command.ts';
 import {
   checkedPath,
   contentNode,
@@ -54,7 +54,7 @@ async function* listed(name: string, node: MfsNode, isLong: boolean): AsyncGener
   }
 }
 
-async function ls(agent: MfsDeps, call: Call) {
+async function ls(agent: MfsDeps, call: KuboCall) {
   readersOf(agent)(call);
   const path = checkedPath(call.args[0] ?? '/');
   const node = await lookUp(await rootOf(agent, call), path);
@@ -81,7 +81,7 @@ function attributesJson(entry: Entry): object {
   };
 }
 
-async function stat(agent: MfsDeps, call: Call) {
+async function stat(agent: MfsDeps, call: KuboCall) {
   const [path = ''] = call.args;
   const { cid, entry, load } = isContentPath(call, path)
     ? await contentNode(agent, path)
@@ -104,7 +104,7 @@ export function openedSize(path: string, node: MfsNode): number {
   return sizeOf(node.entry);
 }
 
-async function read(agent: MfsDeps, call: Call) {
+async function read(agent: MfsDeps, call: KuboCall) {
   const { options } = call;
   const reader = readersOf(agent)(call);
   const path = checkedPath(call.args.join());
@@ -126,7 +126,7 @@ async function read(agent: MfsDeps, call: Call) {
 }
 
 /** Every edit is durable when it is answered, so this only reads. */
-async function flush(agent: MfsDeps, call: Call) {
+async function flush(agent: MfsDeps, call: KuboCall) {
   const path = checkedPath(`/${call.args.join()}`);
   return { Cid: `${(await lookUp(await rootOf(agent, call), path)).cid}` };
 }

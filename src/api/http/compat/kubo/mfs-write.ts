@@ -3,7 +3,7 @@ import { AgentError } from '#base/error.ts';
 import { createMutex } from '#base/system/mutex.ts';
 import { cidText } from '#content/ipld/cid-text.ts';
 import { withFiles } from '../uploads.ts';
-import type { Call } from './command.ts';
+import type { KuboCall } from './command.ts';
 import {
   checkedPath,
   checkMkdir,
@@ -46,7 +46,7 @@ async function* overlaid({ size, old, offset, count, data }: Overlay): AsyncGene
   if (end < size) yield* old({ offset: end, length: size - end });
 }
 
-async function write(agent: MfsDeps, call: Call, path: string): Promise<void> {
+async function write(agent: MfsDeps, call: KuboCall, path: string): Promise<void> {
   const { options } = call;
   const offset = options.integer('offset') ?? 0;
   const count = options.integer('count') ?? Number.POSITIVE_INFINITY;
@@ -78,7 +78,7 @@ async function write(agent: MfsDeps, call: Call, path: string): Promise<void> {
 }
 
 /** As in kubo, the writes to one file take turns. One that another node overtakes is refused. */
-export function createWrite(agent: MfsDeps): (call: Call) => Promise<void> {
+export function createWrite(agent: MfsDeps): (call: KuboCall) => Promise<void> {
   const turns = new Map<string, { count: number; take: ReturnType<typeof createMutex> }>();
   return (call) => {
     const path = checkedPath(call.args.join());

@@ -21,7 +21,7 @@ import { noteSubjects } from '../../server/audit-trail.ts';
 import { timeoutMsMax } from '../../server/fields.ts';
 import { whenGone } from '../../server/request-body.ts';
 import type { Exchange } from '../../server/route.ts';
-import type { Call } from './command.ts';
+import type { KuboCall } from './command.ts';
 import { targetOf } from './paths.ts';
 
 export type MfsDeps = Pick<Agent, 'reads' | 'pinset' | 'query' | 'confirm'>;
@@ -159,7 +159,7 @@ export async function rootOf(agent: MfsDeps, exchange: Exchange): Promise<MfsNod
 }
 
 /** kubo's option `timeout` can shorten an edit's time limit. With 0, the default limit applies. */
-function timeoutMsOf({ options }: Call): number | undefined {
+function timeoutMsOf({ options }: KuboCall): number | undefined {
   const asked = parseDuration(options.text('timeout') ?? '');
   return asked ? Math.min(asked, timeoutMsMax) : undefined;
 }
@@ -167,7 +167,7 @@ function timeoutMsOf({ options }: Call): number | undefined {
 /** Resolves with the CID of the new root. */
 export async function edit(
   { pinset }: Pick<MfsDeps, 'pinset'>,
-  exchange: Call,
+  exchange: KuboCall,
   changes: readonly FileChange[],
   how: Pick<NameEdit, 'confirmPublic'> = {},
 ): Promise<string> {

@@ -5,7 +5,7 @@ import type { Agent } from '../../agent.ts';
 import { callerOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { type OptionRules, unsupported } from '../options.ts';
-import { type Call, one, optional, type RpcCommand, some, two } from './command.ts';
+import { type KuboCall, one, optional, type RpcCommand, some, two } from './command.ts';
 import { mfsName } from './mfs.ts';
 import { resolveIpns } from './paths.ts';
 
@@ -22,13 +22,13 @@ function checkKeyName(name: string, action: 'create' | 'overwrite' | 'rename' | 
     throw new AgentError('bad-request', `cannot ${action} key with name '${name}'`);
 }
 
-async function generate({ pinset }: Deps, { args: [name = ''], request }: Call) {
+async function generate({ pinset }: Deps, { args: [name = ''], request }: KuboCall) {
   checkKeyName(name, 'create');
   const { id } = await pinset.names.generateKey(callerOf(request), { name, timeoutMs });
   return { Name: name, Id: id };
 }
 
-async function rename({ pinset }: Deps, { args, options, request }: Call): Promise<object> {
+async function rename({ pinset }: Deps, { args, options, request }: KuboCall): Promise<object> {
   const [name = '', to = ''] = args;
   checkKeyName(name, 'rename');
   checkKeyName(to, 'overwrite');
@@ -37,7 +37,7 @@ async function rename({ pinset }: Deps, { args, options, request }: Call): Promi
   return { Was: name, Now: to, Id: id, Overwrite: replaced };
 }
 
-async function remove({ pinset }: Deps, { args, request }: Call): Promise<object> {
+async function remove({ pinset }: Deps, { args, request }: KuboCall): Promise<object> {
   for (const name of args) checkKeyName(name, 'remove');
   const Keys: object[] = [];
   for (const name of args) {
@@ -53,7 +53,7 @@ async function list({ pinset }: Deps) {
   return { Keys: keys.map(({ name, id }) => ({ Name: name, Id: id })) };
 }
 
-async function publish({ pinset }: Deps, { args: [value = ''], options, request }: Call) {
+async function publish({ pinset }: Deps, { args: [value = ''], options, request }: KuboCall) {
   if (value.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
   const key = options.text('key') ?? ownKey;
   const { id, path } = await pinset.names.publish(callerOf(request), {
@@ -66,7 +66,7 @@ async function publish({ pinset }: Deps, { args: [value = ''], options, request 
   return { Name: id, Value: path };
 }
 
-async function resolve({ pinset }: Deps, { args: [given = ownKey] }: Call) {
+async function resolve({ pinset }: Deps, { args: [given = ownKey] }: KuboCall) {
   return { Path: await resolveIpns(pinset, given) };
 }
 

@@ -13,7 +13,7 @@ import {
   sendPieces,
 } from '../streams.ts';
 import { findPin, type ListedPin, listedPins } from '../users-pins.ts';
-import { type Call, type RpcCommand, some } from './command.ts';
+import { type KuboCall, type RpcCommand, some } from './command.ts';
 import { admitWalk } from './dags.ts';
 import { immutablePath, startOf, targetOf } from './paths.ts';
 
@@ -34,7 +34,7 @@ const rowOf = ({ given, isDirect, name }: ListedPin): Row => ({
   Name: name,
 });
 
-async function* pinRows({ pinset }: Deps, { args, options }: Call): AsyncGenerator<Row> {
+async function* pinRows({ pinset }: Deps, { args, options }: KuboCall): AsyncGenerator<Row> {
   const type = options.text('type') ?? 'all';
   const hasType = (row: Row): boolean => type === 'all' || type === row.Type;
   for (const path of args) {
@@ -63,7 +63,7 @@ async function* blocksBelowPins(agent: Deps, signal: AbortSignal) {
   }
 }
 
-async function* indirectRows(agent: Deps, call: Call): AsyncGenerator<Row> {
+async function* indirectRows(agent: Deps, call: KuboCall): AsyncGenerator<Row> {
   const blocks = blocksBelowPins(agent, admitWalk(agent, call));
   if (call.args.length === 0)
     return yield* mapItems(blocks, ({ cid }) => ({ Cid: `${cid}`, Type: 'indirect', Name: '' }));
@@ -82,7 +82,7 @@ async function* indirectRows(agent: Deps, call: Call): AsyncGenerator<Row> {
   throw notPinned([...wanted.values()][0]?.path ?? '');
 }
 
-function list(agent: Deps, call: Call) {
+function list(agent: Deps, call: KuboCall) {
   const { options, reply } = call;
   const hasNames = options.flag('names') || options.text('name') !== undefined;
   const fieldsOf = ({ Type, Name }: Row) => ({ Type, ...(hasNames && { Name }) });
@@ -106,7 +106,7 @@ async function* storedCids(agent: Deps, signal: AbortSignal): AsyncGenerator<CID
 }
 
 /** kubo stores a block by its hash, and so lists it once, as raw. */
-async function* storedRefs(agent: Deps, call: Call): AsyncGenerator<object> {
+async function* storedRefs(agent: Deps, call: KuboCall): AsyncGenerator<object> {
   const listed: Seen = new Map();
   for await (const cid of storedCids(agent, admitWalk(agent, call))) {
     const raw = CID.createV1(rawCode, cid.multihash);

@@ -17,7 +17,7 @@ import {
   unpinAll,
   updatedFields,
 } from '../users-pins.ts';
-import { type Call, type RpcCommand, some, two } from './command.ts';
+import { type KuboCall, type RpcCommand, some, two } from './command.ts';
 import type { MfsDeps } from './mfs.ts';
 import { addsToFiles, placingOf } from './mfs-add.ts';
 import { immutablePaths } from './paths.ts';
@@ -69,7 +69,7 @@ const recursively: OptionRules = {
 };
 
 /** kubo's commands set nothing but a name, so an existing pin keeps its other fields. */
-async function* added(agent: MfsDeps, call: Call): AsyncGenerator<object> {
+async function* added(agent: MfsDeps, call: KuboCall): AsyncGenerator<object> {
   const { options } = call;
   const fields = options.flag('pin', true) ? { name: options.text('pin-name') } : null;
   // A silent kubo still lists the folders.
@@ -85,7 +85,7 @@ async function* added(agent: MfsDeps, call: Call): AsyncGenerator<object> {
     }
 }
 
-async function* imported(agent: MfsDeps, call: Call) {
+async function* imported(agent: MfsDeps, call: KuboCall) {
   const { options } = call;
   const pins = options.flag('pin-roots', true);
   const { roots } = await addCars(agent, call, pins ? {} : null);
@@ -100,14 +100,14 @@ async function* imported(agent: MfsDeps, call: Call) {
 }
 
 /** The audit log gets the CIDs too, because the arguments may have been in the body. */
-function sendPins({ request, reply }: Call, pins: readonly ListedPin[]) {
+function sendPins({ request, reply }: KuboCall, pins: readonly ListedPin[]) {
   const Pins = pins.map(({ given }) => given);
   noteSubjects(request, Pins);
   return reply.headers(jsonHeaders).send(`${JSON.stringify({ Pins })}\n`);
 }
 
 /** An upload that was not to be pinned loses the name and the expiry of its temporary pin. */
-async function pinAdd(pinset: Agent['pinset'], call: Call) {
+async function pinAdd(pinset: Agent['pinset'], call: KuboCall) {
   const { pins } = pinset;
   const { args, options, request } = call;
   const items = (await immutablePaths(pinset, args)).map(async (cid) => {
@@ -119,7 +119,7 @@ async function pinAdd(pinset: Agent['pinset'], call: Call) {
   return sendPins(call, made);
 }
 
-async function pinRm(pinset: Agent['pinset'], call: Call) {
+async function pinRm(pinset: Agent['pinset'], call: KuboCall) {
   const { pins } = pinset;
   // aioipfs recognises a missing pin by exactly these words of kubo's.
   const missing = 'not pinned or pinned indirectly';
@@ -129,7 +129,7 @@ async function pinRm(pinset: Agent['pinset'], call: Call) {
   return sendPins(call, found);
 }
 
-async function pinUpdate(pinset: Agent['pinset'], call: Call) {
+async function pinUpdate(pinset: Agent['pinset'], call: KuboCall) {
   const { pins } = pinset;
   const { options } = call;
   const [from = '', to = ''] = await immutablePaths(pinset, call.args);

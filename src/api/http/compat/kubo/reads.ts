@@ -23,7 +23,7 @@ import {
   sendLines,
   sendPieces,
 } from '../streams.ts';
-import { type Call, one, type RpcCommand, some } from './command.ts';
+import { type KuboCall, one, type RpcCommand, some } from './command.ts';
 import { lastNameOf, targetOf } from './paths.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset'>;
@@ -46,7 +46,7 @@ async function entryAt(agent: Deps, path: string) {
 }
 
 /** The range applies to the files joined. */
-async function cat(agent: Deps, call: Call) {
+async function cat(agent: Deps, call: KuboCall) {
   const { options } = call;
   const reader = readersOf(agent)(call);
   let offset = options.integer('offset') ?? 0;
@@ -98,7 +98,7 @@ async function* linksAt(agent: Deps, path: string, options: Options): AsyncGener
     for (const { Hash, Tsize } of entry.node.Links) yield await linkJson('', Hash, Tsize, own);
 }
 
-function ls(agent: Deps, call: Call) {
+function ls(agent: Deps, call: KuboCall) {
   const { options } = call;
   readersOf(agent)(call);
   const paths = call.args;
@@ -125,7 +125,7 @@ function gzipped(bytes: AsyncIterable<Uint8Array>, level: number): AsyncIterable
 }
 
 /** As in kubo, a file is sent in a tar archive unless it is only to be compressed. */
-async function get(agent: Deps, call: Call) {
+async function get(agent: Deps, call: KuboCall) {
   const { options, reply } = call;
   const compresses = options.flag('compress');
   const level = options.integer('compression-level') ?? -1;

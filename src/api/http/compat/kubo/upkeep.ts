@@ -4,7 +4,7 @@ import type { Agent } from '../../agent.ts';
 import { whenGone } from '../../server/request-body.ts';
 import { sendLines } from '../streams.ts';
 import { listedPins } from '../users-pins.ts';
-import type { Call, RpcCommand } from './command.ts';
+import type { KuboCall, RpcCommand } from './command.ts';
 
 type Deps = Pick<Agent, 'pinset'>;
 type Outcome = { node: string } & ({ ok: true } | { ok: false; detail: string });
@@ -12,7 +12,7 @@ type Outcome = { node: string } & ({ ok: true } | { ok: false; detail: string })
 const failuresIn = (outcomes: readonly Outcome[]): string[] =>
   outcomes.flatMap((one) => (one.ok ? [] : `${one.node}: ${one.detail}`));
 
-async function* verified({ pinset }: Deps, { options, reply }: Call): AsyncGenerator<object> {
+async function* verified({ pinset }: Deps, { options, reply }: KuboCall): AsyncGenerator<object> {
   const gone = whenGone(reply);
   for await (const { cid, given: Cid } of listedPins(pinset.pins)) {
     if (gone.aborted) return;
@@ -29,7 +29,7 @@ async function* verified({ pinset }: Deps, { options, reply }: Call): AsyncGener
 }
 
 /** This port changes no user's kubo, so the unpinned blocks there stay. Our nodes list no CIDs. */
-async function* collected({ pinset }: Deps, { options }: Call): AsyncGenerator<object> {
+async function* collected({ pinset }: Deps, { options }: KuboCall): AsyncGenerator<object> {
   const streamsErrors = options.flag('stream-errors');
   const failures = failuresIn(await pinset.stores.collectGarbage({ inUsersKubo: false }));
   if (failures.length > 0 && !streamsErrors)

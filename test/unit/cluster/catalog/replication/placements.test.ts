@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { openCatalog } from '#cluster/catalog/catalog.ts';
 import { pinPut } from '#cluster/catalog/pins/pin-request.ts';
 import { queries } from '#cluster/catalog/queries.ts';
-import type { NodeState } from '#cluster/catalog/replication/placements.ts';
+import type { PlacementNode } from '#cluster/catalog/replication/placements.ts';
 import { neededAmong, placementsOfPeer } from '#cluster/catalog/replication/query-placements.ts';
 import { ask } from '../ask.ts';
 import { allocate, cidOf, createBench, pin } from '../log-writer.ts';
@@ -53,7 +53,7 @@ test('they follow changes, a refused batch, a restore, and the opening of an old
 
 test('the survey counts the pins of a lost node, and a sweep finds the emptiest first', () => {
   const { db } = fivePins();
-  const stateOf = (peer: string, copies: NodeState['copies']): NodeState => {
+  const stateOf = (peer: string, copies: PlacementNode['copies']): PlacementNode => {
     return { ...tagged(peer), zone: 'z', copies, takesCopies: copies !== 'lost' };
   };
   const nodeStates = [stateOf('p1', 'lost'), stateOf('p2', 'verified'), stateOf('p3', 'checking')];

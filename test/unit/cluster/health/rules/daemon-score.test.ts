@@ -3,11 +3,11 @@ import { describe, expect, test } from 'vitest';
 import {
   advanceProgress,
   daemonComponent,
-  type Progress,
+  type SyncProgress,
 } from '#cluster/health/rules/daemon-score.ts';
 import type { DaemonPhase } from '#daemons/supervise/api.ts';
 
-const scoreAt = (progress: Progress, nowMs: number): number =>
+const scoreAt = (progress: SyncProgress, nowMs: number): number =>
   daemonComponent(
     { type: 'lotus', state: 'running', detail: '', required: true, progress, findings: [] },
     nowMs,
@@ -15,7 +15,7 @@ const scoreAt = (progress: Progress, nowMs: number): number =>
 
 /** Looks every ten seconds for ten minutes; the worst score on the way. */
 function worst(look: (i: number) => { phase: DaemonPhase; value: number }): number {
-  let progress: Progress | null = null;
+  let progress: SyncProgress | null = null;
   let lowest = 100;
   for (let i = 0; i < 60; i++) {
     progress = advanceProgress(progress, look(i), i * 10_000);

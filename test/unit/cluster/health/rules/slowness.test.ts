@@ -1,12 +1,21 @@
 /** When a daemon counts as slow, and that a loaded machine does not flap. */
 import { expect, test } from 'vitest';
-import { judgeTiming, type Slowness, type Timing } from '#cluster/health/rules/slowness.ts';
+import { type DaemonTiming, judgeTiming, type Slowness } from '#cluster/health/rules/slowness.ts';
 
 /** The verdict after each of kubo's figures, one second apart. */
-function textsOf(times: readonly (number | null)[], more: Partial<Timing> = {}): (string | null)[] {
+function textsOf(
+  times: readonly (number | null)[],
+  more: Partial<DaemonTiming> = {},
+): (string | null)[] {
   let state: Slowness | null = null;
   return times.map((ownMs, second) => {
-    const timing: Timing = { type: 'ipfs', fact: 'probe_ms', ownMs, othersMs: () => [], ...more };
+    const timing: DaemonTiming = {
+      type: 'ipfs',
+      fact: 'probe_ms',
+      ownMs,
+      othersMs: () => [],
+      ...more,
+    };
     state = judgeTiming(state, timing, second * 1000);
     return state?.text ?? null;
   });

@@ -3,8 +3,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { beforeEach, expect, test, vi } from 'vitest';
+import type { Block } from '#content/ipld/car-file.ts';
 import { blockKey, rawCode } from '#content/ipld/cid-text.ts';
-import type { Block, KuboApi } from '#content/stores/kubo/kubo-api.ts';
+import type { KuboApi } from '#content/stores/kubo/kubo-api.ts';
 import { createKuboHolds } from '#content/stores/kubo/kubo-holds.ts';
 import { isHold } from '#daemons/kubo/agent-pins.ts';
 
