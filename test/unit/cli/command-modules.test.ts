@@ -20,15 +20,21 @@ test('each command and alias is the same alone as among all others', async () =>
 
 test('version, ls and status import no large library', () => {
   const entries = ['update/launcher', 'io', 'program', 'act', 'commands/files', 'commands/status'];
-  const files = new Set(
-    entries.map((one) => join(import.meta.dirname, `../../../src/cli/${one}.ts`)),
-  );
+  const src = join(import.meta.dirname, '../../../src');
+  const files = new Set(entries.map((one) => join(src, `cli/${one}.ts`)));
   const libraries = new Set<string>();
-  const imports = /^(?:import|export) \{[^}]*\} from '(?!node:)([^']+)'/gm;
+  const imports = /^(?:import|export) (?:\{[^}]*\}|(?!type )\w+) from '(?!node:)([^']+)'/gm;
   // The loop also visits the files that it adds.
   for (const file of files)
     for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(imports))
       if (path.startsWith('.')) files.add(join(dirname(file), path));
+      else if (path.startsWith('#')) files.add(join(src, path.slice(1)));
       else libraries.add(path.replace(/\/.*/, ''));
-  expect([...libraries].sort()).toEqual(['commander', 'multiformats']);
+  expect([...libraries].sort()).toEqual([
+    '@exodus',
+    'commander',
+    'fast-string-width',
+    'fast-wrap-ansi',
+    'multiformats',
+  ]);
 });

@@ -19,7 +19,7 @@ test('every database that is written and kept is opened that way', () => {
     opensFile.test(readFileSync(join(src, file), 'utf8')),
   );
   // The lock of the data folder holds no data.
-  expect(files.sort()).toEqual(['cluster/datadir/data-folder.ts', 'base/system/sqlite.ts']);
+  expect(files.sort()).toEqual(['base/system/sqlite.ts', 'cluster/datadir/data-folder.ts']);
 });
 
 test.each([

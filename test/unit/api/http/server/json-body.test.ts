@@ -74,7 +74,7 @@ test('a body may nest as deep as a command, and no deeper, wherever it is sent',
 
 test.each([
   [Buffer.from('{"n":9007199254740993}'), 'body.n: got 9007199254740993'],
-  [Buffer.from('{"name":"Zo\xeb"}', 'latin1'), 'no UTF-8'],
+  [Buffer.from('{"name":"Zo\xeb"}', 'latin1'), 'not UTF-8'],
 ])('a write of %s is refused, and nothing is proposed', async (body, told) => {
   const { agent, number } = await setUp();
   const answer = await put(number, body);
