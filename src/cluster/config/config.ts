@@ -84,7 +84,8 @@ function certifiedDefaults(data: string): Record<string, unknown> {
   const file = join(data, certificateFile);
   const text = readStored(file);
   // Only a certified node has a log.
-  if (existsSync(join(data, 'log'))) throw new AgentError('damaged', `${file} is missing`);
+  if (text === null && existsSync(join(data, 'log')))
+    throw new AgentError('damaged', `${file} is missing`);
   if (text === null) return {};
   const [, payload = ''] = text.split('.');
   try {
