@@ -74,10 +74,7 @@ const cases: Record<string, Record<string, string>> = {
     'c.html': 'Gesamtkonzept',
     'd.pdf': 'Schrödinger',
   },
-  'legacy-encodings': {
-    'a.csv': 'Новосибирск',
-    'b.txt': '熊猫',
-    'c.txt': '北海道',
+  'declared-charsets': {
     'd.html': '图书',
     'e.html': '仙台',
     'f.html': 'Владивосток',

@@ -269,11 +269,17 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   const isThere = existsSync(data);
   const dir = isThere ? join(data, draftName) : `${data}${draftName}`;
   makeFolder(dir, 0o700);
+  const isLockNew = !existsSync(join(data, lockFile));
   // A draft that becomes the data folder takes its lock along.
   using _lock = takeLock(isThere ? data : dir);
   for (const name of await readdir(dir))
     if (isThere || name !== lockFile) await rm(join(dir, name), { recursive: true });
-  return await withTempFiles(dir, () => restoreInto(dir, data, options));
+  try {
+    return await withTempFiles(dir, () => restoreInto(dir, data, options));
+  } catch (thrown) {
+    if (isThere && isLockNew) await rm(join(data, lockFile), { force: true });
+    throw thrown;
+  }
 }
 
 /** Moves `node.json` last, so that no agent starts on an interrupted restore. */
