@@ -34,7 +34,7 @@ const typeOfName = (name: string): string | null =>
 const controls = /[\x00-\x08\x0e-\x19\x1c-\x1f]/g;
 
 /** Whether the start of a file has hardly any control characters. */
-export const looksLikeText = (head: string): boolean =>
+const looksLikeText = (head: string): boolean =>
   (head.match(controls)?.length ?? 0) <= head.length / 100;
 
 function isMail(text: string): boolean {

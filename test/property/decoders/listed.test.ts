@@ -125,7 +125,7 @@ const own: Readonly<Record<string, string>> = {
   'api/client/client.ts': 'answers of the agent that the caller chose',
   'cli/commands/shared-index.ts': 'only whether it is JSON; the agent reads it',
   'cluster/consensus/follower.ts': 'configurations and openings, each by its decoder',
-  'cluster/consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
+  'cluster/consensus/challenge.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/ipld/file-nodes.ts': 'none: it only encodes dag-pb',
   'content/ipld/malformed/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
   'content/ipld/dag-edges.ts': 'a verified block that linksOf has decoded before',
