@@ -18,7 +18,8 @@ test('a token lets one machine in, once', async () => {
 
 test('a revoked member is refused by the others, and reports its own revocation', async () => {
   await cluster.leader();
-  const revoke = ['revoke', 'leecher-1', '--reason', 'lost', ...master(), '--json'];
+  // A new network key would shut it out after five seconds, before it could show its certificate.
+  const revoke = ['revoke', 'leecher-1', '--reason', 'lost', '--keep-key', ...master(), '--json'];
   const done = await runCommand(cluster.program, revoke);
   expect(done, done.err).toMatchObject({ exit: 0 });
   await until(
