@@ -4,7 +4,10 @@ import ignore, { type Ignore } from 'ignore';
 import { LRUCache } from 'lru-cache';
 import { AgentError } from '../error.ts';
 
-/** .gitignore has neither, and what the user means to leave out would be stored or published. */
+/**
+ * Braces and extended globs, such as `{a,b}` and `@(a|b)`. By the rules of .gitignore they match
+ * nothing, so what the user means to leave out would be stored or published.
+ */
 const alternatives = /(?<!\\)(\{[^{}]*(,|\.\.)[^{}]*\}|[@+!*?]\([^()]*\|[^()]*\)|[@+!]\([^()]*\))/;
 
 function matcherOf(glob: string): Ignore {
